@@ -84,7 +84,7 @@ fn wait_with_ticket<'n>(
     let (protocol, request) = (call.reply.protocol(), call.args.to_words());
     let requester = Requester { client: client.id, protocol, request, pop_ticket };
     client.begin_waiting();
-    let waiter = call.keys.wait(call.session.db, names, operation, requester);
+    let waiter = call.keys.watchers().wait(call.session.db, names, operation, requester);
     let silent = call.session.is_silent();
     call.session.after = After::AwaitKeys { waiter, timeout_ms, silent };
 }
@@ -164,14 +164,14 @@ fn try_to_serve(
     }
     let mut stage = waiter.stage();
     let WaitState::Waits(waker) = &mut *stage else {
-        keys.stop_waiting(key, waiter);
+        keys.watchers().stop_waiting(key, waiter);
         return Ok(Try::Done);
     };
     let client = node.clients.get(waiter.requester.client);
     if client.as_ref().is_some_and(|client| has_moved(node, client, &waiter.requester)) {
         let waker = waker.take();
         *stage = WaitState::Over;
-        keys.stop_waiting(key, waiter);
+        keys.watchers().stop_waiting(key, waiter);
         waker.into_iter().for_each(|waker| waker.wake());
         return Ok(Try::Done);
     }
@@ -180,7 +180,7 @@ fn try_to_serve(
     }
     let Some(client) = client.filter(|client| client.begin_serving()) else {
         // The client was killed or unblocked, and its connection handles that itself.
-        keys.stop_waiting(key, waiter);
+        keys.watchers().stop_waiting(key, waiter);
         return Ok(Try::Done);
     };
     let waker = waker.take();
@@ -191,7 +191,7 @@ fn try_to_serve(
         reply.clear();
         write_error(node, error, waiter.requester.protocol, &mut reply);
     }
-    keys.stop_waiting(key, waiter);
+    keys.watchers().stop_waiting(key, waiter);
     let as_primary = node.quorum_ticket(named.iter().map(|key| key.name));
     drop(keys);
     let wrote = node.progress().map_or(0, |progress| progress.ticket());

@@ -12,31 +12,31 @@ mod table;
 mod watchers;
 
 pub use access::{
-    Aggregation, AnySet, Archives, Claimant, ComparisonCursor, Counted, DIRECT_MAX_KEYS,
-    Difference, Digest, DirectAccess, DirectKey, EntryIds, Evictor, ExternalChange, ExternalWriter,
-    FeedVerdict, Flusher, HashEdit, HashView, Histories, LimitReport, ListEdit, MemberDeadlines,
-    MemberEvent, MemberExpiry, Missing, PopRecords, RecordedKeys, Retries, Room, SCAN_CURSOR_BITS,
-    SetEdit, SetView, SortedEdit, SortedView, StreamEdit, StreamView, StringWriters, SurveyFinding,
-    Value, once_tokens, score_fraction,
+    Aggregation, AnySet, Archives, Claimant, ComparisonCursor, Confirmation, Copies, Counted,
+    DIRECT_MAX_KEYS, Databases, Difference, Digest, Digester, DirectAccess, DirectKey, EntryIds,
+    Evictor, ExternalChange, ExternalWriter, ExternalWrites, FeedVerdict, Flusher, HashEdit,
+    HashView, Histories, KeyHistory, KeyUsage, LimitReport, ListEdit, Listing, MemberDeadlines,
+    MemberEvent, MemberExpiry, Missing, Period, PopRecords, RecordedKeys, Resolution, Retries,
+    Room, SCAN_CURSOR_BITS, ScopeClaims, ScopeHistory, ScopeTokens, Series, SetEdit, SetView,
+    SortedEdit, SortedView, StreamEdit, StreamView, StringWriters, SurveyFinding, Value,
+    once_tokens, score_fraction,
 };
-pub use access::{Confirmation, KeyHistory, Period, Resolution, Series};
 pub use changes::{
     BackupState, Baseline, CollectionId, CollectionStep, ConfirmedGarbage, Contests, Converter,
     DrainExtent, DrainTarget, Drained, EndedGcEpoch, ExpiredKey, Extent, FoldScan, Foldable,
     GarbageMeter, LargeKey, LoadPartition, LoadedState, Loader, NameScan, NotMerged, OldNames,
-    Readers, Saver, States, TombstoneCollector, Undrained,
+    Readers, Restorer, Saver, ScopeStates, States, TombstoneCollector, Undrained,
 };
-pub use forms::AtomicCounter;
-pub use forms::{AccessError, StringEncoding};
+pub use forms::{AccessError, AtomicCounter, StringEncoding};
 pub use key::{FUNCTIONS, KeyRef, TOKENS, is_hidden};
 pub use locks::{Overrun, ScriptsBlocked};
-pub use scope::{Author, Keys, Mode, Scope};
-pub use table::RecordingMemory;
+pub use scope::{Author, Keys, Mode, Scope, ScopeWatchers};
 pub use table::{
     Allowance, Amendment, CHUNK_KEYS, ChangeHistory, Claim, ClaimKind, Claims, Conflict, Digests,
     Expirer, Increment, Keyspace, ListedKey, MERGING_MS, MINUTE_MS, MemoryUse, POP_RECORD_MS,
-    PURGE_STEP, PopSource, PoppedElement, RECORD_HEAD_BYTES, RecordingStatus, ServedTenure,
-    SlotDropper, SlotSet, TokenRecord, TokenState, TokenUsage, Tokens, Watchers, use_few_shards,
+    PURGE_STEP, PopSource, PoppedElement, RECORD_HEAD_BYTES, RecordingMemory, RecordingStatus,
+    ServedTenure, SlotDropper, SlotSet, TokenRecord, TokenState, TokenUsage, Tokens, Watchers,
+    use_few_shards,
 };
 pub use watchers::{
     BlockedConsumer, BlockedOperation, BlockedRead, Observer, Requester, ScoreEnd, Served,

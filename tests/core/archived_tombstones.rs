@@ -119,7 +119,7 @@ impl Group {
     fn archives(&self) -> Vec<Vec<u8>> {
         let keys =
             self.mesh.nodes[0].keyspace.open(Scope::Scan, Mode::Shared, at(self.ms).wall_ms.get());
-        keys.scan(TOKENS, 0, 100_000, &mut |_, _| true).names
+        keys.listing().scan(TOKENS, 0, 100_000, &mut |_, _| true).names
     }
 }
 

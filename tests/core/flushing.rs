@@ -11,7 +11,7 @@ fn name(number: usize) -> Vec<u8> {
 }
 
 fn len(node: &Node) -> usize {
-    node.keyspace.open(Scope::Scan, Mode::Shared, 0).len(0)
+    node.keyspace.open(Scope::Scan, Mode::Shared, 0).listing().len(0)
 }
 
 #[test]
@@ -26,6 +26,7 @@ fn writes_during_a_flush_stay_and_find_nothing() {
         mesh.nodes[0]
             .keyspace
             .open(Scope::All(&[]), Mode::Exclusive, at(2_100).wall_ms.get())
+            .databases()
             .flush_in_steps(&[0])
     );
     let mut steps = 0;
@@ -49,7 +50,9 @@ fn a_step_ends_within_a_shard() {
     let node = Node::new(1, 1, WINDOW_BYTES);
     (0..KEYS).for_each(|number| node.count(&name(number), 0));
     let (store, now_ms) = (&node.keyspace, at(0).wall_ms);
-    assert!(store.open(Scope::All(&[]), Mode::Exclusive, now_ms.get()).flush_in_steps(&[0]));
+    assert!(
+        store.open(Scope::All(&[]), Mode::Exclusive, now_ms.get()).databases().flush_in_steps(&[0])
+    );
     for steps in 1..100 {
         store.flusher().flush_some(3, now_ms.get());
         assert_eq!(len(&node), KEYS - 3 * steps);

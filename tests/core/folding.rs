@@ -86,7 +86,7 @@ fn merge(
     admitted: Result<(), ()>,
 ) -> Result<(), NotMerged<()>> {
     run(store, NOW_MS, |keys, key| {
-        keys.merge(key, BackupState::new(backup.0.clone(), backup.1), &[], |_| admitted)
+        keys.restorer().merge(key, BackupState::new(backup.0.clone(), backup.1), &[], |_| admitted)
     })
 }
 

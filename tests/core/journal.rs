@@ -228,9 +228,9 @@ impl Node {
         let mut keys =
             self.keyspace.open(Scope::All(&[1, 2]), Mode::Exclusive, at(ms).wall_ms.get());
         match dice / 32 % 16 {
-            0 => keys.flush(db),
-            1 => keys.swap(1, 2),
-            _ if from != to => drop(keys.rename(from, to)),
+            0 => keys.databases().flush(db),
+            1 => keys.databases().swap(1, 2),
+            _ if from != to => drop(keys.copies().rename(from, to)),
             _ => {}
         }
     }
@@ -245,7 +245,11 @@ const NAMES: [&[u8]; 4] = [b"a", b"b", b"c", b"d"];
 /// Returns the visible values of database 0, its digest, and a digest of all that is visible.
 fn shown(node: &Node, ms: u64) -> (Vec<Option<String>>, u64, Digest) {
     node.keyspace.expirer().expire(at(ms).wall_ms.get(), usize::MAX);
-    let all = node.keyspace.open(Scope::All(&[]), Mode::Exclusive, at(ms).wall_ms.get()).digest();
+    let all = node
+        .keyspace
+        .open(Scope::All(&[]), Mode::Exclusive, at(ms).wall_ms.get())
+        .digester()
+        .digest();
     let values = NAMES.map(|name| {
         let key = KeyRef::new(0, name);
         let keys = node.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms.get());
@@ -330,7 +334,9 @@ fn a_renamed_key_has_one_of_its_names_wherever_the_log_ends() {
     node.tick(1_000);
     let written = node.log.len();
     let (a, b) = (KeyRef::new(0, b"a"), KeyRef::new(0, b"b"));
-    assert!(node.keyspace.open(&[a, b], Mode::Exclusive, at(1_000).wall_ms.get()).rename(a, b));
+    assert!(
+        node.keyspace.open(&[a, b], Mode::Exclusive, at(1_000).wall_ms.get()).copies().rename(a, b)
+    );
     node.tick(2_000);
     for end in written..=node.log.len() {
         let mut next = begin(&node.log[..end], 2);
@@ -357,7 +363,12 @@ fn a_key_can_be_renamed_to_a_name_whose_tombstone_was_collected() {
     (1..10).for_each(|second| node.tick(1_000 * second));
     assert_eq!(node.keyspace.collector().tombstones_waiting(), 0, "collected");
     let (a, b) = (KeyRef::new(0, b"a"), KeyRef::new(0, b"b"));
-    assert!(node.keyspace.open(&[a, b], Mode::Exclusive, at(10_000).wall_ms.get()).rename(a, b));
+    assert!(
+        node.keyspace
+            .open(&[a, b], Mode::Exclusive, at(10_000).wall_ms.get())
+            .copies()
+            .rename(a, b)
+    );
     node.tick(11_000);
     let (values, ..) = shown(&begin(&node.log, 2), 12_000);
     assert_eq!(values[..2], [None, Some("1".to_owned())]);
@@ -428,8 +439,12 @@ fn what_was_collected_before_a_restart_stays_deleted() {
     let (key, collected) = (KeyRef::new(0, b"a"), again.engine.handles().collected);
     let mut keys = again.keyspace.open(key, Mode::Exclusive, at(7_000).wall_ms.get());
     let admits = |upto| collected.admit(&kept.origin, upto, at(7_000));
-    let refused =
-        keys.merge(key, BackupState::new(kept.state.clone(), kept.read_ms.get()), &[], admits);
+    let refused = keys.restorer().merge(
+        key,
+        BackupState::new(kept.state.clone(), kept.read_ms.get()),
+        &[],
+        admits,
+    );
     assert_eq!(refused, Err(NotMerged::NotAdmitted(NotAdmitted::Stale)));
 }
 

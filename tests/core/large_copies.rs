@@ -64,14 +64,15 @@ fn a_rename_replaces_the_other_key_on_all_nodes() {
         let [writer, peer] = &[1, 2].map(store);
         on(peer, |keys, [from, to]| {
             assert!(
-                keys.put_value(from, value.clone(), LATER_MS) && keys.put_value(to, other, None)
+                keys.copies().put_value(from, value.clone(), LATER_MS)
+                    && keys.copies().put_value(to, other, None)
             );
         });
         replicate(peer, writer);
-        assert!(on(writer, |keys, [from, to]| keys.rename(from, to)));
+        assert!(on(writer, |keys, [from, to]| keys.copies().rename(from, to)));
         replicate(writer, peer);
         for node in [writer, peer] {
-            let mut found = on(node, |keys, both| both.map(|key| keys.value(key)));
+            let mut found = on(node, |keys, both| both.map(|key| keys.copies().value(key)));
             match &mut found[1] {
                 Some((Value::Set(members), _)) => members.sort(),
                 Some((Value::Hash(fields), _)) => fields.sort(),
@@ -85,7 +86,7 @@ fn a_rename_replaces_the_other_key_on_all_nodes() {
 #[test]
 fn a_long_delta_is_refused_if_it_is_cut_short_or_has_a_member_twice() {
     let (writer, [set, ..]) = (&store(1), values(1));
-    on(writer, |keys, [key, _]| keys.put_value(key, set, None));
+    on(writer, |keys, [key, _]| keys.copies().put_value(key, set, None));
     let (_, mut batch) = batches(writer).remove(0);
     let is_valid = |batch: &[u8]| Decoder::new(batch).and_then(|mut it| it.state()).is_ok();
     assert!(is_valid(&batch) && !is_valid(&batch[..batch.len() - 1]));

@@ -241,7 +241,7 @@ fn a_copy_of_a_sorted_set_expires_with_its_members() {
     let keyspace = leaderboard(ChangeHistory::Replicated);
     let copy = KeyRef::new(0, b"copy");
     let mut keys = keyspace.open(&[board(), copy], Mode::Exclusive, 1_500);
-    assert!(keys.copy(board(), copy));
+    assert!(keys.copies().copy(board(), copy));
     drop(keys);
     for (now_ms, len) in [(EXPIRY_MS - 1, MEMBERS), (EXPIRY_MS, MEMBERS / 2)] {
         let keys = keyspace.open(copy, Mode::Exclusive, now_ms);

@@ -280,10 +280,12 @@ fn where_nothing_is_remembered_nothing_is_merged() {
     let key = KeyRef::new(0, b"k");
     let mut keys = keyspace.open(key, Mode::Exclusive, 1);
     keys.set_string(key, b"7", Deadline::Clear);
-    let merged =
-        keys.merge(key, BackupState::new(payload.state, payload.read_ms.get()), &[], |_| {
-            Ok::<(), ()>(())
-        });
+    let merged = keys.restorer().merge(
+        key,
+        BackupState::new(payload.state, payload.read_ms.get()),
+        &[],
+        |_| Ok::<(), ()>(()),
+    );
     assert_eq!(merged, Err(NotMerged::NoTombstones));
 }
 

@@ -36,7 +36,7 @@ impl Mesh {
 
     fn pop_jobs(&self, node: usize, end: End, count: usize, ticket: Option<u64>) {
         let mut keys = self.nodes[node].open(key(), Mode::Exclusive, self.now_ms);
-        let mut claimant = keys.claimant(key());
+        let mut claimant = keys.claims().claimant(key());
         claimant.ticket = ticket;
         let popped = keys.edit_list(key(), Missing::Skip, |list| {
             (0..count).map_while(|_| list.pop_claimed(end, &claimant)).count()

@@ -108,7 +108,7 @@ impl World {
             Step::Count(node, by) => {
                 let mut keys = self.open(node);
                 let value = keys.add(counter(), by).expect("a counter");
-                keys.record_count(counter(), by, value);
+                keys.history().record_count(counter(), by, value);
                 drop(keys);
                 self.counted += by;
             }
@@ -130,7 +130,8 @@ impl World {
 
     /// The value of the counter, and the sum of its minutes.
     fn totals(&self, node: usize) -> [Decimal; 2] {
-        let history = self.open(node).history(counter(), &self.config.recording).expect("a lock");
+        let history =
+            self.open(node).history().read(counter(), &self.config.recording).expect("a lock");
         let mut sum = Decimal::default();
         history.sums.at(Resolution::Minute).values().for_each(|minute| sum += minute);
         [history.value.unwrap_or_default(), sum]

@@ -82,7 +82,7 @@ impl Counted {
     fn add(self, keys: &mut Keys<'_>, by: i64) -> Increment {
         let name = Name::from_slice(b"m");
         let field = matches!(self, Counted::FieldFraction).then_some(&*name);
-        let (before, sum) = (keys.own_fraction(key(), field), self.read(keys) + by);
+        let (before, sum) = (keys.tokens().own_fraction(key(), field), self.read(keys) + by);
         let fraction = (sum as f64 * UNIT).to_string();
         match self {
             Counted::String => keys.add(key(), by).map(|_| Some(Increment::String(by))),
@@ -98,7 +98,7 @@ impl Counted {
                 .map(|_| None),
         }
         .expect("a count")
-        .unwrap_or_else(|| keys.fraction_since(key(), field, before).expect("a fraction"))
+        .unwrap_or_else(|| keys.tokens().fraction_since(key(), field, before).expect("a fraction"))
     }
 
     fn read(self, keys: &Keys<'_>) -> i64 {
@@ -143,7 +143,7 @@ impl World {
         let (mut keys, expires_at_ms) = (self.open(node), self.mesh.now_ms + RETENTION_MS);
         let name = token.map(usize::to_le_bytes);
         let is_known = |name: [u8; size_of::<usize>()]| {
-            !keys.find_token(&name).is_empty()
+            !keys.tokens().find(&name).is_empty()
                 || keys.exists(once_tokens::shared(&name)) == Ok(true)
         };
         if name.is_some_and(is_known) {
@@ -153,7 +153,7 @@ impl World {
         match name {
             Some(name) if self.has_pages => {
                 let record = TokenRecord::new(b"", 0, Protocol::Resp2, Vec::new());
-                keys.add_token(
+                keys.tokens().add(
                     &name,
                     record,
                     Some(headcount_store::Counted::new(key(), amount)),
@@ -162,7 +162,7 @@ impl World {
             }
             Some(name) => {
                 keys.set_string(once_tokens::shared(&name), b"", Deadline::At(expires_at_ms));
-                keys.note_count(
+                keys.tokens().note_count(
                     &name,
                     b"",
                     headcount_store::Counted::new(key(), amount),
@@ -179,7 +179,7 @@ impl World {
     /// Merges keys in the order in which a frame or a round does.
     fn pull(theirs: &Keyspace, mine: &Keyspace, has_counter: bool, now_ms: u64) {
         let tokens = theirs.open(Scope::Scan, Mode::Shared, now_ms);
-        let names = tokens.scan(TOKENS, 0, 100_000, &mut |_, _| true).names;
+        let names = tokens.listing().scan(TOKENS, 0, 100_000, &mut |_, _| true).names;
         drop(tokens);
         let merge = |db, name: &[u8]| {
             theirs

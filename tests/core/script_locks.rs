@@ -72,7 +72,7 @@ fn scripts_and_all_others_go_on() {
                             }
                             6 => {
                                 let browse = keyspace.open(Scope::Scan, Mode::Shared, START_MS);
-                                assert!(browse.len(0) <= NAMES.len());
+                                assert!(browse.listing().len(0) <= NAMES.len());
                             }
                             _ => {
                                 if let Some(mut keys) =

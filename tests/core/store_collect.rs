@@ -306,13 +306,13 @@ fn a_new_memory_holds_and_tells_what_it_was_given() {
     edit(&a, b"members", &[b"x", b"y"], &[], MemberDeadline::Keep);
     a.converter().change_replica_id(renewed, LATER_MS, |held| {
         let keep = |name| {
-            (0, Name::from_slice(name), held.replicated_state(key(name)).expect("it is there"))
+            (0, Name::from_slice(name), held.states().replicated(key(name)).expect("it is there"))
         };
         [&b"k"[..], b"members"].map(keep).to_vec()
     });
     assert_eq!(a.me(), renewed);
     assert_eq!(a.collector().tombstones_waiting(), 0);
-    assert_eq!(a.open(Scope::Scan, Mode::Shared, LATER_MS).len(0), 2);
+    assert_eq!(a.open(Scope::Scan, Mode::Shared, LATER_MS).listing().len(0), 2);
     assert_eq!(a.keys_dirty(), 2);
     assert_eq!(add(&a, b"k", 1, LATER_MS), Ok(6));
     spread(&[&a, &b], LATER_MS);
@@ -352,8 +352,9 @@ fn a_key_that_was_emptied_begins_again_without_a_deadline() {
 #[test]
 fn a_key_revived_by_a_clock_set_back_expires_again() {
     let a = node(1);
-    let count =
-        |now_ms| (a.open(Scope::Scan, Mode::Shared, now_ms).len(0), a.digests().root(0) == 0);
+    let count = |now_ms| {
+        (a.open(Scope::Scan, Mode::Shared, now_ms).listing().len(0), a.digests().root(0) == 0)
+    };
     let add_shared = |now_ms| a.open(key(b"k"), Mode::Shared, now_ms).add(key(b"k"), 1);
     assert_eq!(add(&a, b"k", 1, START_MS), Ok(1));
     let mut scope = a.open(key(b"k"), Mode::Exclusive, START_MS);

@@ -41,7 +41,7 @@ pub fn send(mesh: &mut Mesh, from: usize, to: usize) {
 }
 
 fn digest(mesh: &Mesh, node: usize) -> impl PartialEq + use<> {
-    mesh.nodes[node].open(Scope::All(&[]), Mode::Shared, mesh.now_ms).digest()
+    mesh.nodes[node].open(Scope::All(&[]), Mode::Shared, mesh.now_ms).digester().digest()
 }
 
 fn memory(mesh: &Mesh) -> usize {
@@ -384,6 +384,6 @@ fn a_write_of_a_peer_counts_as_an_access() {
         mesh.now_ms += 600_000;
         open(&mesh, 0).add(key(), 1).expect("a counter");
         mesh.spread();
-        assert_eq!(open(&mesh, 1).idle_ms(key()), Ok(Some(0)));
+        assert_eq!(open(&mesh, 1).usage().idle_ms(key()), Ok(Some(0)));
     }
 }

@@ -378,7 +378,7 @@ impl Bench {
             }
             Step::ToPeer { key } => {
                 let name = KeyRef::new(0, NAMES[*key]);
-                let state = self.keyspace.open(name, Mode::Exclusive, now_ms).state(name);
+                let state = self.keyspace.open(name, Mode::Exclusive, now_ms).states().whole(name);
                 self.peers[0][*key].key.merge(&state.unwrap_or_default(), Tombstones::KEEP);
                 self.peers[1][*key].key.merge(&self.models[*key].key, Tombstones::KEEP);
             }
@@ -424,7 +424,7 @@ impl Bench {
         let there = views.iter().filter(|view| **view != View::Nothing).count();
         prop_assert_eq!(counted, (there, views.iter().filter(ends).count()));
         let browse = self.keyspace.open(Scope::Scan, Mode::Shared, self.now_ms);
-        prop_assert_eq!(browse.len(0), there);
+        prop_assert_eq!(browse.listing().len(0), there);
         Ok(())
     }
 }

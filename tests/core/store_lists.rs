@@ -70,8 +70,8 @@ fn run(store: &Keyspace, op: &Op) {
             return;
         }
         Op::Rename => {
-            keys.rename(key(), other);
-            keys.rename(other, key());
+            keys.copies().rename(key(), other);
+            keys.copies().rename(other, key());
             return;
         }
         _ => {}

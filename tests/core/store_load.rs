@@ -164,14 +164,14 @@ fn check_same(one: &Keyspace, other: &Keyspace, now_ms: u64) -> Result<(), TestC
     let whole =
         |keyspace| Keyspace::open(keyspace, Scope::All(&databases), Mode::Exclusive, now_ms);
     let all = [one, other].map(whole);
-    let [digest, expected] = all.each_ref().map(headcount_store::Keys::digest);
+    let [digest, expected] = all.each_ref().map(|keys| keys.digester().digest());
     prop_assert_eq!(digest, expected, "what users see");
     for db in 0..DATABASES {
-        prop_assert_eq!(all[0].len(db), all[1].len(db));
+        prop_assert_eq!(all[0].listing().len(db), all[1].listing().len(db));
         for key in NAMES.map(|name| KeyRef::new(db, name)) {
-            let [state, expected] = all.each_ref().map(|keys| keys.state(key));
+            let [state, expected] = all.each_ref().map(|keys| keys.states().whole(key));
             prop_assert_eq!(state, expected);
-            let [state, expected] = all.each_ref().map(|keys| keys.replicated_state(key));
+            let [state, expected] = all.each_ref().map(|keys| keys.states().replicated(key));
             prop_assert_eq!(state, expected);
             let [bytes, expected] = all.each_ref().map(|keys| keys.memory_bytes(key));
             prop_assert_eq!(bytes, expected, "the form in which it is held");

@@ -87,7 +87,7 @@ fn seen(node: &Keyspace, now_ms: u64) -> (Digest, Vec<Option<Option<u64>>>) {
         scope.deadline(key).expect("a look")
     };
     let deadlines = keys.map(deadline).collect();
-    (node.open(Scope::All(&[]), Mode::Shared, now_ms).digest(), deadlines)
+    (node.open(Scope::All(&[]), Mode::Shared, now_ms).digester().digest(), deadlines)
 }
 
 fn run_alone(commands: &[(Command, u64)]) -> Result<(), TestCaseError> {

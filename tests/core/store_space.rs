@@ -45,7 +45,10 @@ proptest! {
         let mut churn = churn.into_iter();
         let (mut cursor, mut returned) = (0, Vec::new());
         loop {
-            let page = keyspace.open(Scope::Scan, Mode::Shared, START_MS).scan(0, cursor, count, &mut |_, _| true);
+            let page = keyspace
+                .open(Scope::Scan, Mode::Shared, START_MS)
+                .listing()
+                .scan(0, cursor, count, &mut |_, _| true);
             prop_assert!(page.cursor < 1 << 53, "a client may hold cursors as doubles");
             returned.extend(page.names.into_iter().filter(|name| name.starts_with(b"stay")));
             cursor = page.cursor;
@@ -119,7 +122,7 @@ proptest! {
 fn pages(keyspace: &Keyspace, count: usize) -> (usize, usize) {
     let (mut cursor, mut pages, mut returned) = (0, 0, 0);
     loop {
-        let page = keyspace.open(Scope::Scan, Mode::Shared, START_MS).scan(
+        let page = keyspace.open(Scope::Scan, Mode::Shared, START_MS).listing().scan(
             0,
             cursor,
             count,
@@ -184,7 +187,7 @@ fn random_keys_reach_every_key_and_nothing_else() {
     for history in [ChangeHistory::None, ChangeHistory::Replicated] {
         let keyspace = keyspace(2, history);
         let browse = || keyspace.open(Scope::Scan, Mode::Shared, START_MS + 50);
-        assert_eq!(browse().random_name(0), None);
+        assert_eq!(browse().listing().random_name(0), None);
         let mut names = BTreeSet::new();
         for number in 0..40 {
             set(&keyspace, 0, &name("k", number), b"1", Deadline::Clear);
@@ -196,10 +199,10 @@ fn random_keys_reach_every_key_and_nothing_else() {
         let mut seen = BTreeSet::new();
         // Drawing all of 40 keys takes about 40 · ln 40 attempts on average, far fewer than these.
         for _ in 0..4_000 {
-            seen.extend(browse().random_name(0));
+            seen.extend(browse().listing().random_name(0));
         }
         assert_eq!(seen, names);
-        assert_eq!(browse().random_name(1), None);
+        assert_eq!(browse().listing().random_name(1), None);
     }
 }
 
@@ -306,14 +309,16 @@ fn run(keyspace: &Keyspace, op: &Op) {
             let (from, to) = (KeyRef::new(*from_db, &from_name), KeyRef::new(*to_db, &to_name));
             let mut keys = open(&[from, to]);
             let is_same = (from_db, from.name) == (to_db, to.name);
-            if keys.copy(from, to) && matches!(op, Op::Rename(..)) && !is_same {
+            if keys.copies().copy(from, to) && matches!(op, Op::Rename(..)) && !is_same {
                 keys.delete(from);
             }
         }
         Op::Swap(a, b) => {
-            keyspace.open(Scope::All(&[*a, *b]), Mode::Exclusive, START_MS).swap(*a, *b)
+            keyspace.open(Scope::All(&[*a, *b]), Mode::Exclusive, START_MS).databases().swap(*a, *b)
         }
-        Op::Flush(db) => keyspace.open(Scope::All(&[]), Mode::Exclusive, START_MS).flush(*db),
+        Op::Flush(db) => {
+            keyspace.open(Scope::All(&[]), Mode::Exclusive, START_MS).databases().flush(*db)
+        }
     }
 }
 
@@ -355,7 +360,7 @@ fn run_on_model(model: &mut Model, op: &Op) {
 fn seen(keys: &Keys<'_>) -> Model {
     let mut model = Model::new();
     for db in 0..3 {
-        keys.for_each_name(db, &mut |name| {
+        keys.listing().for_each_name(db, &mut |name| {
             let key = KeyRef::new(db, name);
             let ends = keys.deadline(key).expect("all is settled").expect("it is there");
             let value = match keys.string(key) {
@@ -386,7 +391,8 @@ proptest! {
             let keys = keyspace.open(Scope::All(&[]), Mode::Exclusive, START_MS);
             prop_assert_eq!(&seen(&keys), &model, "after {:?}", op);
             for db in 0..3 {
-                prop_assert_eq!(keys.len(db), model.keys().filter(|(of, _)| *of == db).count());
+                let expected = model.keys().filter(|(of, _)| *of == db).count();
+                prop_assert_eq!(keys.listing().len(db), expected);
             }
         }
     }
@@ -475,9 +481,9 @@ fn nothing_is_counted_after_a_flush() {
         set(&keyspace, 0, b"stays", b"1", Deadline::Clear);
         set(&keyspace, 0, b"expires", b"1", Deadline::At(START_MS + 5));
         let mut keys = keyspace.open(Scope::All(&[]), Mode::Exclusive, START_MS + 10);
-        assert_eq!(keys.len(0), 2);
-        keys.flush(0);
-        assert_eq!(keys.len(0), 0, "{history:?}");
+        assert_eq!(keys.listing().len(0), 2);
+        keys.databases().flush(0);
+        assert_eq!(keys.listing().len(0), 0, "{history:?}");
     }
 }
 

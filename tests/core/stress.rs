@@ -105,7 +105,8 @@ fn steps_up_and_down_can_be_put_in_an_order() {
         assert_eq!(upwards, expected, "between {lower} and {}", lower + 1);
     }
     // The state that a peer would be sent has the same sum.
-    let state = keyspace.open(key, Mode::Exclusive, START_MS).state(key).expect("it is there");
+    let state =
+        keyspace.open(key, Mode::Exclusive, START_MS).states().whole(key).expect("it is there");
     let slot =
         state.incarnations()[0].counter().cells().next().expect("this replica's cell").1.clone();
     assert_eq!(slot.value(), i128::from(last));
@@ -260,19 +261,21 @@ fn anything(keyspace: &Keyspace, random: &mut SmallRng) {
         90..94 => drop(keyspace.evictor().evict(MaxmemoryPolicy::AllkeysLru, 5, now_ms)),
         94..96 => {
             let browse = keyspace.open(Scope::Scan, Mode::Shared, now_ms);
-            let page = browse.scan(1, 0, 50, &mut |_, _| true);
+            let page = browse.listing().scan(1, 0, 50, &mut |_, _| true);
             assert!(page.names.len() <= 256);
-            let _ = (browse.random_name(2), browse.len(0), keyspace.stats(now_ms));
+            let _ =
+                (browse.listing().random_name(2), browse.listing().len(0), keyspace.stats(now_ms));
         }
-        96 => keyspace.open(Scope::All(&[0, 2]), Mode::Exclusive, now_ms).swap(0, 2),
-        97 => keyspace.open(Scope::All(&[]), Mode::Exclusive, now_ms).flush(1),
+        96 => keyspace.open(Scope::All(&[0, 2]), Mode::Exclusive, now_ms).databases().swap(0, 2),
+        97 => keyspace.open(Scope::All(&[]), Mode::Exclusive, now_ms).databases().flush(1),
         98 => {
             let whole = keyspace.open(Scope::All(&[]), Mode::Shared, now_ms);
-            let _ = (whole.len(0), whole.random_name(1), whole.digest());
+            let _ =
+                (whole.listing().len(0), whole.listing().random_name(1), whole.digester().digest());
         }
         _ => {
             let mut keys = keyspace.open(&*refs, Mode::Exclusive, now_ms);
-            keys.copy(refs[0], refs[refs.len() - 1]);
+            keys.copies().copy(refs[0], refs[refs.len() - 1]);
         }
     }
 }
@@ -292,8 +295,8 @@ fn commands_of_every_reach_get_through() {
                 let (keys, counted) = {
                     let whole = keyspace.open(Scope::All(&[]), Mode::Exclusive, START_MS + 200);
                     let mut keys = 0;
-                    (0..3).for_each(|db| whole.for_each_name(db, &mut |_| keys += 1));
-                    (keys, (0..3).map(|db| whole.len(db)).sum::<usize>())
+                    (0..3).for_each(|db| whole.listing().for_each_name(db, &mut |_| keys += 1));
+                    (keys, (0..3).map(|db| whole.listing().len(db)).sum::<usize>())
                 };
                 assert!(keys <= counted);
             }

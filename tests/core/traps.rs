@@ -426,7 +426,7 @@ fn store(node: u32, history: ChangeHistory) -> Keyspace {
 }
 
 fn digest(keyspace: &Keyspace, now_ms: u64) -> [u8; 20] {
-    keyspace.open(Scope::All(&[]), Mode::Shared, now_ms).digest()
+    keyspace.open(Scope::All(&[]), Mode::Shared, now_ms).digester().digest()
 }
 
 /// A node that has dropped its tombstones and one that still has them must have equal digests.

@@ -122,7 +122,7 @@ fn an_exclusive_reader_finds_the_sums_exact() {
                     let key = KeyRef::new(0, b"k");
                     let mut keys = keyspace.open(key, Mode::Exclusive, NOW_MS);
                     let value = keys.add(key, 0).expect("an integer");
-                    let state = keys.state(key).expect("it is there");
+                    let state = keys.states().whole(key).expect("it is there");
                     let slots = state.incarnations()[0].counter().cells();
                     let slot = slots.map(|(_, slot)| slot.clone()).next().expect("a slot");
                     let (added, subtracted) = (slot.added() as i64, slot.subtracted() as i64);
@@ -191,10 +191,14 @@ fn no_two_scopes_wait_for_each_other() {
                 // The first database may be used for the first time while this thread holds the
                 // second.
                 let whole = keyspace.open(Scope::All(&[1]), Mode::Exclusive, NOW_MS);
-                let _ = (whole.len(0), whole.len(1), whole.random_name(0));
+                let _ = (
+                    whole.listing().len(0),
+                    whole.listing().len(1),
+                    whole.listing().random_name(0),
+                );
             }),
             spawn(|keyspace, _, _| {
-                let _ = keyspace.open(Scope::Scan, Mode::Shared, NOW_MS).len(1);
+                let _ = keyspace.open(Scope::Scan, Mode::Shared, NOW_MS).listing().len(1);
                 keyspace.expirer().expire(NOW_MS + 1, 10);
             }),
         ]);

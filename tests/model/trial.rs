@@ -58,7 +58,7 @@ fn a_type_is_merged_logged_copied_and_expires() {
         }
         for keyspace in [&one, &other, &restarted] {
             let (key, copy) = (KeyRef::new(0, NAME), KeyRef::new(0, b"copy"));
-            assert!(keyspace.open(&[key, copy], Mode::Exclusive, NOW_MS).copy(key, copy));
+            assert!(keyspace.open(&[key, copy], Mode::Exclusive, NOW_MS).copies().copy(key, copy));
             for name in [NAME, b"copy"] {
                 assert_eq!(highest(keyspace, name, b"jump", NOW_MS), Some(4));
                 assert_eq!(highest(keyspace, name, b"run", NOW_MS), Some(5));
@@ -68,7 +68,7 @@ fn a_type_is_merged_logged_copied_and_expires() {
         assert_eq!(one.digests().of_slots(0), other.digests().of_slots(0));
         let digest = |keyspace: &Keyspace| {
             let key = KeyRef::new(0, NAME);
-            keyspace.open(key, Mode::Exclusive, NOW_MS).digest_value(key)
+            keyspace.open(key, Mode::Exclusive, NOW_MS).digester().digest_value(key)
         };
         let before = digest(&other);
         assert_eq!(digest(&one), before);
@@ -86,7 +86,7 @@ fn a_copy_replaces_a_key_that_was_deleted() {
         let (key, copy) = (KeyRef::new(0, NAME), KeyRef::new(0, b"copy"));
         for _ in 0..2 {
             let mut keys = one.open(&[key, copy], Mode::Exclusive, NOW_MS);
-            assert!(keys.copy(key, copy));
+            assert!(keys.copies().copy(key, copy));
             drop(keys);
             assert_eq!(highest(&one, b"copy", b"jump", NOW_MS), Some(3));
             assert_eq!(

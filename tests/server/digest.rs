@@ -32,7 +32,8 @@ fn the_digest_equals_that_of_a_real_server() {
         let mut random = SmallRng::seed_from_u64(seed);
         let replica = Replica { node: 1, epoch: 1 };
         let keyspace = Keyspace::new(16, replica, history, now_ms);
-        let digest = || hex(keyspace.open(Scope::All(&[]), Mode::Shared, now_ms).digest());
+        let digest =
+            || hex(keyspace.open(Scope::All(&[]), Mode::Shared, now_ms).digester().digest());
         assert_eq!(digest(), call(&[b"DEBUG", b"DIGEST"]), "of nothing");
         for _ in 0..100 {
             let (db, name) = ([0u16, 1, 9][random.random_range(0..3)], bytes(&mut random));
@@ -94,10 +95,10 @@ fn the_digest_equals_that_of_a_real_server() {
             call(&[b"SELECT", db.to_string().as_bytes()]);
             let whole = keyspace.open(Scope::All(&[]), Mode::Shared, now_ms);
             let mut names = Vec::new();
-            whole.for_each_name(db, &mut |name| names.push(name.to_vec()));
+            whole.listing().for_each_name(db, &mut |name| names.push(name.to_vec()));
             for name in names.iter().take(20) {
                 let theirs = call(&[b"DEBUG", b"DIGEST-VALUE", name]);
-                let ours = hex(whole.digest_value(KeyRef::new(db, name)));
+                let ours = hex(whole.digester().digest_value(KeyRef::new(db, name)));
                 assert!(theirs.contains(&ours), "{theirs} holds {ours}");
             }
         }

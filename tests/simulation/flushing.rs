@@ -73,9 +73,9 @@ fn add(keys: &mut Keys<'_>, Request { counter, by, .. }: Request) -> Increment {
     match counter {
         0 => keys.add(key, by).map(|_| Increment::String(by)),
         1 => {
-            let before = keys.own_fraction(key, None);
+            let before = keys.tokens().own_fraction(key, None);
             let added = keys.move_number_to(key, &(sum / 4.0).to_string());
-            added.map(|_| keys.fraction_since(key, None, before).expect("a fraction"))
+            added.map(|_| keys.tokens().fraction_since(key, None, before).expect("a fraction"))
         }
         2 => keys
             .edit_hash(key, Missing::Create, |hash| hash.add(MEMBER, by))
@@ -117,12 +117,12 @@ impl Run<'_> {
         let (node, token) = (self.random.index(self.world.plan.setting.nodes), request.token);
         let token = &token.to_le_bytes();
         let mut keys = self.open(node, request.counter, token)?;
-        let is_new = keys.find_token(token).is_empty();
+        let is_new = keys.tokens().find(token).is_empty();
         if is_new {
             let (amount, expires_at_ms) =
                 (add(&mut keys, request), keys.now_ms() + NEVER_REACHED_MS);
             let record = TokenRecord::new(b"", 0, Protocol::Resp2, Vec::new());
-            keys.add_token(
+            keys.tokens().add(
                 token,
                 record,
                 Some(Counted::new(key(request.counter), amount)),
@@ -145,7 +145,7 @@ impl Run<'_> {
         match counter {
             0 | 1 => keys.take_string(key(counter), None),
             2 if self.has_gaps => {
-                keys.note_taken_fields(key(counter), [MEMBER].into_iter());
+                keys.tokens().note_taken_fields(key(counter), [MEMBER].into_iter());
                 keys.edit_hash(key(counter), Missing::Skip, |it| it.remove(MEMBER))
                     .expect("a hash");
             }

@@ -52,12 +52,14 @@ fn dump(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         return Ok(());
     }
     let is_wanted = &mut |name: &[u8], _| once_tokens::is_of_once(TOKENS, name);
-    let page =
-        keyspace.open(Scope::Scan, Mode::Shared, now_ms).scan(TOKENS, cursor, PAGE_KEYS, is_wanted);
+    let page = keyspace
+        .open(Scope::Scan, Mode::Shared, now_ms)
+        .listing()
+        .scan(TOKENS, cursor, PAGE_KEYS, is_wanted);
     let mut keys = Vec::with_capacity(page.names.len());
     for name in page.names {
         let key = KeyRef::new(TOKENS, &name);
-        let state = keyspace.open(key, Mode::Exclusive, now_ms).replicated_state(key);
+        let state = keyspace.open(key, Mode::Exclusive, now_ms).states().replicated(key);
         let payload = state.map(|state| Payload { state, ..Payload::default() }.encode());
         keys.extend(payload.map(|payload| (name, payload)));
     }

@@ -109,7 +109,7 @@ fn report_without_engine(
 ) -> Option<CounterReport> {
     let now_ms = call.now_ms();
     let keys = call.node.keyspace.open(key, Mode::Shared, now_ms);
-    let state = keys.state(key)?;
+    let state = keys.states().whole(key)?;
     match field {
         None => CounterReport::of(&state, UnixMs::new(now_ms)),
         Some(field) => CounterReport::of_field(state, field, UnixMs::new(now_ms)),

@@ -109,7 +109,7 @@ pub(crate) fn node_id(word: &[u8]) -> Option<NodeId> {
 fn reset(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let cluster = cluster(call)?;
     let hard = is_hard(call.args)?;
-    if !(0..call.node.keyspace.databases()).all(|db| call.keys.is_empty(db)) {
+    if !(0..call.node.keyspace.databases()).all(|db| call.keys.listing().is_empty(db)) {
         let text = "ERR CLUSTER RESET can't be called with master nodes containing keys";
         return Err(CommandError::fixed(text));
     }

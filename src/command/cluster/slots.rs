@@ -49,7 +49,7 @@ fn countkeysinslot(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     cluster(call)?;
     let slot = slot(call.integer(2)?).ok_or(CommandError::fixed("ERR Invalid slot"))?;
     let mut count = 0;
-    call.keys.for_each_in_slot(call.session.db, slot, &mut |_| count += 1);
+    call.keys.listing().for_each_in_slot(call.session.db, slot, &mut |_| count += 1);
     call.reply.integer(count);
     Ok(())
 }
@@ -60,7 +60,7 @@ fn getkeysinslot(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let invalid = CommandError::fixed("ERR Invalid slot or number of keys");
     let (slot, count) = slot.zip(count).ok_or(invalid)?;
     let mut names = Vec::new();
-    call.keys.for_each_in_slot(call.session.db, slot, &mut |name| {
+    call.keys.listing().for_each_in_slot(call.session.db, slot, &mut |name| {
         if names.len() < count {
             names.push(name.to_vec());
         }

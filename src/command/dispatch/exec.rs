@@ -202,7 +202,7 @@ impl<'b> Batch<'b, '_> {
         }
         let watch = session.client.watch();
         let has_changed = watch.has_changed();
-        keys.unwatch(&watched, &watch);
+        keys.watchers().unwatch(&watched, &watch);
         session.client.end_watch();
         if has_changed {
             return Err(NotOpened::Changed);

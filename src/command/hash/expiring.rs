@@ -227,7 +227,8 @@ fn hgetex(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 fn hgetdel(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     call.keys.hash(call.key(1))?;
     let names = fields::named(call.args)?;
-    call.keys.note_taken_fields(call.key(1), names.iter());
+    let key = call.key(1);
+    call.keys.tokens().note_taken_fields(key, names.iter());
     if take(call, names, |hash, name| hash.remove(name))? {
         notify_removed(call, call.key(1))?;
     }

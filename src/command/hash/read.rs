@@ -6,7 +6,7 @@ use crate::{Call, CommandError};
 pub(super) fn hget(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let hash = call.keys.hash(call.key(1))?;
     if call.session.execution.in_script {
-        call.keys.note_fields_read(call.key(1), call.args.from(2).iter());
+        call.keys.claims().note_fields_read(call.key(1), call.args.from(2).iter());
     }
     match hash.as_ref().and_then(|hash| hash.get(&call.args[2])) {
         Some(value) => call.reply.bulk(&value),
@@ -19,7 +19,7 @@ pub(super) fn hmget(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let hash = call.keys.hash(call.key(1))?;
     let names = call.args.from(2);
     if call.session.execution.in_script {
-        call.keys.note_fields_read(call.key(1), names.iter());
+        call.keys.claims().note_fields_read(call.key(1), names.iter());
     }
     call.reply.array(names.len());
     for name in names.iter() {
@@ -37,7 +37,7 @@ pub(super) fn hgetall(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         return Ok(());
     };
     if call.session.execution.in_script {
-        call.keys.note_fields_read(call.key(1), hash.iter());
+        call.keys.claims().note_fields_read(call.key(1), hash.iter());
     }
     call.reply.map(hash.len());
     for (name, value) in hash.fields() {

@@ -79,7 +79,7 @@ fn read(call: &mut Call<'_, '_>, query: &HistoryQuery) -> Result<Vec<Point>, Com
     let key = call.key(1);
     let rules = call.node.keyspace.recording.rules().filter(|it| it.has_history(key.name));
     let rules = rules.ok_or(if is_recordable(key.name) { NO_PREFIX } else { NEVER_RECORDED })?;
-    let history = call.keys.history(key, rules)?;
+    let history = call.keys.history().read(key, rules)?;
     let aggregation = series::choose(call, key, &history, query.aggregation)?;
     Reading::new(&history, query, aggregation, &rules.history_zone).points(call.keys.now_ms())
 }

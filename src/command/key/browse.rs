@@ -99,7 +99,7 @@ fn keys(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let share = Share::of(call);
     let deferred = call.reply.begin_deferred_array();
     let mut matching = 0;
-    call.keys.for_each_name(call.session.db, &mut |name| {
+    call.keys.listing().for_each_name(call.session.db, &mut |name| {
         if (every || glob::matches(pattern, name, false)) && share.iter().all(|it| it.has(name)) {
             call.reply.bulk(name);
             matching += 1;
@@ -116,7 +116,7 @@ fn scan(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let mut wanted =
         |name: &[u8], kind| options.wants_key(name, kind) && share.iter().all(|it| it.has(name));
     let mut scan = |cursor| {
-        let page = call.keys.scan(call.session.db, cursor, options.count, &mut wanted);
+        let page = call.keys.listing().scan(call.session.db, cursor, options.count, &mut wanted);
         names = page.names;
         page.cursor
     };
@@ -132,7 +132,7 @@ fn scan(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 }
 
 fn randomkey(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
-    match call.keys.random_name(call.session.db) {
+    match call.keys.listing().random_name(call.session.db) {
         Some(name) => call.reply.bulk(&name),
         None => call.reply.null(),
     }
@@ -144,10 +144,10 @@ fn dbsize(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     match Share::of(call)
         .filter(|share| call.node.keyspace.digests().has_keys_in(&share.slots.others()))
     {
-        None => count = call.keys.len(call.session.db),
+        None => count = call.keys.listing().len(call.session.db),
         Some(share) => {
             let mut add = |name: &[u8]| count += usize::from(share.has(name));
-            call.keys.for_each_name(call.session.db, &mut add);
+            call.keys.listing().for_each_name(call.session.db, &mut add);
         }
     }
     call.reply.integer(count as i64);

@@ -79,7 +79,7 @@ fn copy(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         return Ok(());
     }
     let free = options.replace || !call.keys.exists(to)?;
-    let copied = free && call.keys.copy(from, to);
+    let copied = free && call.keys.copies().copy(from, to);
     if copied {
         call.keys.notify(EventClasses::GENERIC, "copy_to", to);
     }
@@ -96,7 +96,7 @@ fn move_key(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         return Err(SAME_OBJECT);
     }
     let to = KeyRef::new(db, from.name);
-    let moved = !call.keys.exists(to)? && call.keys.rename(from, to);
+    let moved = !call.keys.exists(to)? && call.keys.copies().rename(from, to);
     if moved {
         call.keys.notify(EventClasses::GENERIC, "move_from", from);
         call.keys.notify(EventClasses::GENERIC, "move_to", to);

@@ -71,7 +71,7 @@ fn swapdb(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let (first, second) = parse_swap(call.args, database_count(call))?;
     if first != second {
         call.keys.notify_all_changed();
-        call.keys.swap(first, second);
+        call.keys.databases().swap(first, second);
     }
     call.reply.ok();
     Ok(())
@@ -102,7 +102,7 @@ fn flushall(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let (all, saves) =
         (Vec::from_iter(every_database(call)), !call.node.config().save_points().is_empty());
     let is_done = flush(call, &all, saves);
-    call.keys.clear_external_writers();
+    call.keys.external().clear_writers();
     call.node.keyspace.once.large_replies.give_up_all();
     if is_done {
         save_flushed(call);
@@ -113,8 +113,8 @@ fn flushall(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 /// Empties databases. Returns false if that takes several steps, which the reply waits for.
 fn flush(call: &mut Call<'_, '_>, dbs: &[u16], saves: bool) -> bool {
     if call.session.execution.in_exec || call.session.execution.in_script {
-        dbs.iter().for_each(|db| call.keys.flush(*db));
-    } else if call.keys.flush_in_steps(dbs) {
+        dbs.iter().for_each(|db| call.keys.databases().flush(*db));
+    } else if call.keys.databases().flush_in_steps(dbs) {
         call.session.after = After::AwaitFlush { saves, silent: call.session.is_silent() };
         return false;
     }

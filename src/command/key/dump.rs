@@ -37,7 +37,7 @@ fn dump(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let (keyspace, key, now_ms) = (&call.node.keyspace, call.key(1), call.now_ms());
     let read = || {
         let keys = keyspace.open(key, Mode::Exclusive, now_ms);
-        if keys.exists(key).unwrap_or(false) { keys.replicated_state(key) } else { None }
+        if keys.exists(key).unwrap_or(false) { keys.states().replicated(key) } else { None }
     };
     check_disk(call)?;
     if call.session.can_repeat() {

@@ -52,7 +52,7 @@ fn guest(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
             if matches!(change, ExternalChange::WriteParts { .. }) {
                 check_type(call.node, Kind::Stream)?;
             }
-            if call.keys.merge_external(key, guest, &change) {
+            if call.keys.external().merge(key, guest, &change) {
                 call.keys.notify(class, event, key);
             }
         }
@@ -69,12 +69,12 @@ fn revive(
     guest: ExternalWriter,
     payload: &[u8],
 ) -> Result<(), CommandError> {
-    if call.keys.has_external_writes(key, guest.node) {
+    if call.keys.external().has_writes(key, guest.node) {
         return Ok(());
     }
     let value = value_in(payload, key.name)?;
     for change in value.iter().flat_map(ExternalChange::creating) {
-        call.keys.merge_external(key, guest, &change);
+        call.keys.external().merge(key, guest, &change);
     }
     call.keys.notify(EventClasses::GENERIC, "restore", key);
     Ok(())
@@ -95,12 +95,12 @@ fn run_in_place(
     let is_new = call.keys.kind(key)?.is_none();
     if is_new {
         let text = if name == b"pfadd" { hll::empty() } else { Vec::new() };
-        if !call.keys.merge_external(key, guest, &ExternalChange::Write { value: &text }) {
+        if !call.keys.external().merge(key, guest, &ExternalChange::Write { value: &text }) {
             return Ok(());
         }
     }
-    let is_own = call.keys.written(key, guest.node)? == StringWriters::OnlyExternal;
-    call.keys.write_cells_as(is_own.then_some(guest));
+    let is_own = call.keys.external().written(key, guest.node)? == StringWriters::OnlyExternal;
+    call.keys.external().write_cells_as(is_own.then_some(guest));
     let mut reply = Vec::new();
     let mut nested = Call {
         node: call.node,
@@ -112,16 +112,16 @@ fn run_in_place(
         reply: ReplyWriter::new(&mut reply, call.reply.protocol()),
     };
     let result = (command.run)(&mut nested);
-    call.keys.write_cells_as(None);
+    call.keys.external().write_cells_as(None);
     if let Err(error) = result {
         if is_new {
             let delete = ExternalChange::Delete { unless_renewed: false };
-            call.keys.merge_external(key, guest, &delete);
+            call.keys.external().merge(key, guest, &delete);
         }
         return Err(error);
     }
-    if is_own && call.keys.written(key, guest.node)? != StringWriters::OnlyExternal {
-        call.keys.attribute_string_to_external(key, guest);
+    if is_own && call.keys.external().written(key, guest.node)? != StringWriters::OnlyExternal {
+        call.keys.external().attribute_string(key, guest);
     }
     Ok(())
 }
@@ -135,7 +135,7 @@ fn amend(
     from: &[u8],
     to: &[u8],
 ) -> Result<(), CommandError> {
-    match (call.keys.written(key, guest.node)?, hll::ranks(to), hll::form(to)) {
+    match (call.keys.external().written(key, guest.node)?, hll::ranks(to), hll::form(to)) {
         (StringWriters::InPlace, Ok(ranks), Ok(form)) => {
             merge(call, key, &ranks, form == HllEncoding::Dense)?
         }
@@ -153,7 +153,7 @@ fn amend(
             call.keys.put_bits(key, bits.iter().copied())?;
         }
         _ => {
-            call.keys.merge_external(key, guest, &ExternalChange::Write { value: to });
+            call.keys.external().merge(key, guest, &ExternalChange::Write { value: to });
         }
     }
     call.keys.notify(EventClasses::STRING, "set", key);

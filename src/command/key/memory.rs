@@ -99,7 +99,7 @@ fn check_samples(options: Args<'_>) -> Result<(), CommandError> {
 }
 
 fn stats(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
-    let keys = every_database(call).map(|db| call.keys.len(db) as u64).sum();
+    let keys = every_database(call).map(|db| call.keys.listing().len(db) as u64).sum();
     let report = memory_report::report(&call.node.memory(), keys);
     call.reply.map(report.len());
     for (name, value) in report {

@@ -80,7 +80,7 @@ fn freq(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
          that when switching between policies at runtime LRU and LFU data will take some time to \
          adjust.",
     );
-    match call.keys.frequency(call.key(2))? {
+    match call.keys.usage().frequency(call.key(2))? {
         Some(_) if !call.node.config().maxmemory_policy.is_lfu() => return Err(NO_LFU),
         Some(frequency) => call.reply.integer(frequency.into()),
         None => call.reply.null(),
@@ -93,7 +93,7 @@ fn idletime(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         "ERR An LFU maxmemory policy is selected, idle time not tracked. Please note that when switching between \
          policies at runtime LRU and LFU data will take some time to adjust.",
     );
-    match call.keys.idle_ms(call.key(2))? {
+    match call.keys.usage().idle_ms(call.key(2))? {
         Some(_) if call.node.config().maxmemory_policy.is_lfu() => return Err(LFU),
         Some(idle_ms) => call.reply.integer((idle_ms / 1000) as i64),
         None => call.reply.null(),

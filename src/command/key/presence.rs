@@ -119,7 +119,7 @@ fn exists(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 fn touch(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let mut found = 0;
     for index in 1..call.args.len() {
-        found += i64::from(call.keys.touch(call.key(index))?);
+        found += i64::from(call.keys.usage().touch(call.key(index))?);
     }
     call.reply.integer(found);
     Ok(())

@@ -48,7 +48,7 @@ fn rename(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 }
 
 fn rename_to(call: &mut Call<'_, '_>, from: KeyRef, to: KeyRef) {
-    if call.keys.rename(from, to) {
+    if call.keys.copies().rename(from, to) {
         call.keys.notify(EventClasses::GENERIC, "rename_from", from);
         call.keys.notify(EventClasses::GENERIC, "rename_to", to);
     }

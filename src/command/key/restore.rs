@@ -154,10 +154,10 @@ fn restore_key(call: &mut Call<'_, '_>, options: RestoreKeyOptions) -> Result<()
     } else if dumped.put(call, key, expires_at_ms) {
         call.keys.notify(EventClasses::GENERIC, "restore", key);
         if let Some(idle_seconds) = options.idle_seconds {
-            call.keys.set_idle(key, idle_seconds.saturating_mul(1_000))?;
+            call.keys.usage().set_idle(key, idle_seconds.saturating_mul(1_000))?;
         }
         if let Some(frequency) = options.frequency {
-            call.keys.set_frequency(key, frequency)?;
+            call.keys.usage().set_frequency(key, frequency)?;
         }
     }
     call.reply.ok();
@@ -198,10 +198,13 @@ impl Dumped {
     /// of the value has expired.
     fn put(self, call: &mut Call<'_, '_>, key: KeyRef<'_>, expires_at_ms: Option<u64>) -> bool {
         match self {
-            Dumped::Payload(payload) => {
-                call.keys.put_visible(key, payload.state, payload.read_ms.get(), expires_at_ms)
-            }
-            Dumped::Value(value) => call.keys.put_value(key, value, expires_at_ms),
+            Dumped::Payload(payload) => call.keys.copies().put_visible(
+                key,
+                payload.state,
+                payload.read_ms.get(),
+                expires_at_ms,
+            ),
+            Dumped::Value(value) => call.keys.copies().put_value(key, value, expires_at_ms),
         }
     }
 }

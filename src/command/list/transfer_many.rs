@@ -75,7 +75,7 @@ fn lmovem(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     // Both types are checked before anything changes.
     call.keys.list(destination)?;
     let is_reversed = if amount.keeps_order { from == End::Right } else { to == End::Left };
-    let claimant = call.keys.claimant(source);
+    let claimant = call.keys.claims().claimant(source);
     let take = |list: &mut ListEdit<'_>| {
         let mut moved: Vec<_> =
             (0..count).map_while(|_| list.pop_claimed(from, &claimant)).collect();

@@ -24,7 +24,7 @@ pub(crate) fn run(
     let (keys, arguments) = words.split_at(keys);
     let result =
         run_script(call, Code::Script(&script), script.flags, keys, arguments, is_read_only);
-    call.keys.claim_overwrites();
+    call.keys.claims().claim_overwrites();
     result
 }
 

@@ -19,6 +19,6 @@ pub(crate) fn run(call: &mut Call<'_, '_>, is_read_only: bool) -> Result<(), Com
     let (keys, arguments) = words.split_at(keys);
     let code = Code::Function(&loaded.library, &function.name);
     let result = run_script(call, code, function.flags.rules(), keys, arguments, is_read_only);
-    call.keys.claim_overwrites();
+    call.keys.claims().claim_overwrites();
     result
 }

@@ -67,7 +67,7 @@ pub(crate) fn names(node: &Node, keys: &mut Keys<'_>) -> Vec<Vec<u8>> {
     }
     keys.lock(Scope::Database(FUNCTIONS));
     let mut names = Vec::new();
-    keys.for_each_name(FUNCTIONS, &mut |name| names.push(name.to_vec()));
+    keys.listing().for_each_name(FUNCTIONS, &mut |name| names.push(name.to_vec()));
     names.sort_unstable();
     names
 }

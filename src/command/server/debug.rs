@@ -83,7 +83,7 @@ fn need_exclusive(call: &Call<'_, '_>) -> Result<(), CommandError> {
 
 fn digest(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     need_exclusive(call)?;
-    let digest = hexadecimal(call.keys.digest());
+    let digest = hexadecimal(call.keys.digester().digest());
     call.reply.simple(&digest);
     Ok(())
 }
@@ -93,7 +93,7 @@ fn digest_value(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     need_exclusive(call)?;
     call.reply.array(call.args.len() - 2);
     for at in 2..call.args.len() {
-        let digest = call.keys.digest_value(call.key(at));
+        let digest = call.keys.digester().digest_value(call.key(at));
         call.reply.simple(&hexadecimal(digest));
     }
     Ok(())
@@ -157,7 +157,7 @@ fn object(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     })?;
     let encoding = encoding.ok_or(CommandError::NO_SUCH_KEY)?;
     // An expired key has no idle time.
-    let idle_seconds = call.keys.idle_ms(key).ok().flatten().unwrap_or_default() / 1000;
+    let idle_seconds = call.keys.usage().idle_ms(key).ok().flatten().unwrap_or_default() / 1000;
     call.reply.simple(&format!(
         "Value at:0x0 refcount:1 encoding:{encoding} serializedlength:{bytes} lru:0 \
          lru_seconds_idle:{idle_seconds}"
@@ -202,7 +202,7 @@ fn reload(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     if says(b"noflush") && !says(b"merge") && !call.node.scripts.libraries().libraries.is_empty() {
         return Err(CommandError::fixed("ERR Error trying to load the RDB dump"));
     }
-    call.keys.reload().map_err(|name| {
+    call.keys.databases().reload().map_err(|name| {
         let name = String::from_utf8_lossy(&name).replace(['\r', '\n'], " ");
         CommandError::text(format!(
             "ERR Error trying to load the RDB dump: '{name}' came back as another"

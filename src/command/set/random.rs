@@ -15,7 +15,7 @@ pub(super) fn spop(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 
 fn pop_one(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let key = call.key(1);
-    let claimant = call.keys.claimant(key);
+    let claimant = call.keys.claims().claimant(key);
     match call.keys.edit_set(key, Missing::Skip, |set| pop(set, &claimant))?.flatten() {
         Some(member) => {
             member_deadline::removed(call.keys, EventClasses::SET, "spop", key)?;
@@ -32,7 +32,7 @@ fn pop_many(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let key = call.key(1);
     let len = call.keys.set(key)?.map(|set| set.len());
     call.check_load(count.min(len.unwrap_or(0)))?;
-    let claimant = call.keys.claimant(key);
+    let claimant = call.keys.claims().claimant(key);
     // If every member is popped, the key is deleted as a whole.
     if len.is_some_and(|len| len <= count) {
         show_distinct(call, count, |reply, len| reply.set(len))?;

@@ -13,7 +13,7 @@ pub(crate) fn take(
     count: usize,
     ticket: Option<u64>,
 ) -> Result<Vec<Vec<u8>>, CommandError> {
-    let mut claimant = keys.claimant(key);
+    let mut claimant = keys.claims().claimant(key);
     claimant.ticket = ticket;
     let taken = keys.edit_list(key, Missing::Skip, |list| {
         (0..count).map_while(|_| list.pop_claimed(end, &claimant)).collect::<Vec<_>>()
@@ -87,7 +87,7 @@ pub(crate) fn move_element(
     destination: KeyRef<'_>,
     to: End,
 ) -> Result<Option<Vec<u8>>, CommandError> {
-    let claimant = keys.claimant(source);
+    let claimant = keys.claims().claimant(source);
     if source == destination {
         let turned = keys.edit_list(source, Missing::Skip, |list| {
             let element = list.pop_claimed(from, &claimant)?;

@@ -8,17 +8,17 @@ use headcount_store::KeyRef;
 
 /// Records an increment that has taken a counter to `value`.
 #[inline(always)]
-pub(crate) fn record_integer(call: &Call<'_, '_>, key: KeyRef<'_>, by: i64, value: i64) {
+pub(crate) fn record_integer(call: &mut Call<'_, '_>, key: KeyRef<'_>, by: i64, value: i64) {
     if !call.session.execution.is_importer {
-        call.keys.record_count(key, by, value);
+        call.keys.history().record_count(key, by, value);
     }
 }
 
 /// Records an increment of a hash field.
 #[inline(always)]
-pub(crate) fn record_field(call: &Call<'_, '_>, key: KeyRef<'_>, by: i64) {
+pub(crate) fn record_field(call: &mut Call<'_, '_>, key: KeyRef<'_>, by: i64) {
     if is_recorded(call, key) {
-        call.keys.record_increment(key, by);
+        call.keys.history().record_increment(key, by);
     }
 }
 
@@ -27,7 +27,7 @@ pub(crate) fn record_float(call: &mut Call<'_, '_>, key: KeyRef<'_>, by: LongDou
     if is_recorded(call, key)
         && let Some(by) = float_fraction(by)
     {
-        call.keys.record_decimal(key, &by);
+        call.keys.history().record_decimal(key, &by);
     }
 }
 
@@ -40,7 +40,7 @@ pub(crate) fn float_fraction(by: LongDouble) -> Option<Decimal> {
 #[inline(always)]
 pub(crate) fn record_score(call: &mut Call<'_, '_>, key: KeyRef<'_>, by: f64) {
     if is_recorded(call, key) {
-        call.keys.record_score(key, by);
+        call.keys.history().record_score(key, by);
     }
 }
 

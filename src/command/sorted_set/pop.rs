@@ -123,7 +123,7 @@ pub(crate) fn pop(
     count: usize,
     ticket: Option<u64>,
 ) -> Result<Option<Popped>, AccessError> {
-    let mut claimant = keys.claimant(key);
+    let mut claimant = keys.claims().claimant(key);
     claimant.ticket = ticket;
     let popped = keys.edit_sorted(key, Missing::Skip, |set| take(set, edge, count, &claimant))?;
     if popped.as_ref().is_some_and(|popped| !popped.is_empty()) {

@@ -56,7 +56,7 @@ pub(super) fn xadd(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         return Ok(());
     };
     if let NewId::Given(_) = options.id {
-        call.keys.claimant(key).note_explicit_id();
+        call.keys.claims().claimant(key).note_explicit_id();
     }
     if added.is_new {
         notify(call, "xadd", key);

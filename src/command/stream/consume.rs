@@ -40,7 +40,8 @@ pub(super) fn consume(
     count: Option<usize>,
     reply: &mut ReplyWriter<'_>,
 ) -> Result<Consumed, CommandError> {
-    let (now_ms, gap_epoch, claimant) = (keys.now_ms(), keys.gap_epoch(), keys.claimant(key));
+    let (now_ms, gap_epoch, claimant) =
+        (keys.now_ms(), keys.gap_epoch(), keys.claims().claimant(key));
     let consumed = keys.edit_stream(key, Missing::Skip, |stream| {
         let count = count.unwrap_or(usize::MAX);
         let entries = match wanted {

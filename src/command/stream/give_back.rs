@@ -45,7 +45,7 @@ pub(super) fn xnack(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     })?;
     let returned = returned.unwrap_or(0);
     if returned > 0 {
-        call.keys.recall_claimers(key);
+        call.keys.watchers().recall_claimers(key);
     }
     call.reply.integer(returned as i64);
     Ok(())

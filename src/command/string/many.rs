@@ -20,7 +20,7 @@ pub(super) fn mget(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
             Err(error) => return Err(error.into()),
         }
         if call.session.execution.in_script {
-            call.keys.note_string_read(call.key(index));
+            call.keys.claims().note_string_read(call.key(index));
         }
     }
     Ok(())

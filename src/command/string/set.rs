@@ -77,7 +77,7 @@ pub(super) fn set(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     }
     let holds = options.condition.holds(call.keys, key)?;
     if options.get && holds {
-        call.keys.claim_count(key);
+        call.keys.claims().claim_count(key);
     }
     match options.condition {
         _ if !holds => {}
@@ -129,7 +129,10 @@ fn notify_set(keys: &Keys<'_>, key: KeyRef, deadline: Deadline) {
 fn write_missing(keys: &mut Keys<'_>, key: KeyRef, value: &[u8], deadline: Deadline) {
     match value {
         b"0" => write(keys, key, value, deadline),
-        _ => keys.claim_missing(key, |keys| write(keys, key, value, deadline)),
+        _ => {
+            let claimant = keys.claims().claimant(key);
+            claimant.claim_missing(keys, |keys| write(keys, key, value, deadline));
+        }
     }
 }
 

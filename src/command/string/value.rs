@@ -19,7 +19,7 @@ pub(super) fn reply_string(call: &mut Call<'_, '_>, key: KeyRef) -> Result<bool,
 pub(super) fn get(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     reply_string(call, call.key(1))?;
     if call.session.execution.in_script {
-        call.keys.note_string_read(call.key(1));
+        call.keys.claims().note_string_read(call.key(1));
     }
     Ok(())
 }
@@ -33,7 +33,7 @@ pub(super) fn strlen(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 pub(super) fn getdel(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let key = call.key(1);
     if reply_string(call, key)? {
-        call.keys.claim_count(key);
+        call.keys.claims().claim_count(key);
         call.keys.take_string(key, None);
         call.keys.notify_deleted(true, key);
     }
@@ -45,7 +45,7 @@ pub(super) fn getset(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let key = call.key(1);
     reply_string(call, key)?;
     call.keys.notify_missed(true);
-    call.keys.claim_count(key);
+    call.keys.claims().claim_count(key);
     call.keys.take_string(key, Some(&call.args[2]));
     call.keys.notify(EventClasses::STRING, "set", key);
     Ok(())

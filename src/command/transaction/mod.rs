@@ -102,7 +102,8 @@ fn watch(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         return Err(CommandError::fixed("ERR WATCH inside MULTI is not allowed"));
     }
     for at in 1..call.args.len() {
-        let watched = call.keys.watch(call.key(at), &call.session.client.watch())?;
+        let key = call.key(at);
+        let watched = call.keys.watchers().watch(key, &call.session.client.watch())?;
         watched.into_iter().for_each(|key| call.session.note_watched(key));
     }
     call.reply.ok();

@@ -93,7 +93,7 @@ impl GcRecord {
             received_there: &|writer| self.0.lock().backups.received_there(&origin, writer),
             received_here: &|writer| self.0.lock().backups.received_here(&origin, read_ms, writer),
         };
-        keys.merge(key, backup, &self.writers(has_lost), |upto| {
+        keys.restorer().merge(key, backup, &self.writers(has_lost), |upto| {
             match has_lost {
                 true => self.admit_after_loss(&origin, now),
                 false => self.admit(&origin, upto, now)?,

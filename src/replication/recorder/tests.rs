@@ -322,13 +322,13 @@ fn only_a_recorder_removes_old_buckets() {
     ] {
         let (mut node, views) =
             (Recorder { ahead_ms, ..Recorder::new(peers) }, KeyRef::new(0, b"views"));
-        node.keyspace.open(views, Mode::Exclusive, 1).record_increment(views, 1);
+        node.keyspace.open(views, Mode::Exclusive, 1).history().record_increment(views, 1);
         node.keyspace.histories().write_all_sums();
         node.keyspace.expirer().expire(ahead_ms, usize::MAX);
         node.run_from(1);
         let mut keys = node.keyspace.open(views, Mode::Exclusive, 1);
         let rules = node.keyspace.recording.rules().expect("rules");
-        let sums = keys.history(views, rules).expect("it is held").sums;
+        let sums = keys.history().read(views, rules).expect("it is held").sums;
         assert_eq!([Resolution::Minute, Resolution::Day].map(|it| sums.at(it).len()), kept);
     }
 }

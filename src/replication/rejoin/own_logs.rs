@@ -48,14 +48,14 @@ impl OwnBatchLogs<'_> {
         let mut baselines: BTreeMap<DbKey, Baseline> =
             noted.map(|(key, (_, before))| (key, before)).collect();
         if missing_from.is_some() {
-            let (all, delivered) = (keys.all_names(), replayed.baselines(me, held));
+            let (all, delivered) = (keys.states().all_names(), replayed.baselines(me, held));
             let since = if reach_back { batch_log.stamp_at(held) } else { confirmed.upto(held) };
             for (key, before) in with_baselines(all, delivered, since) {
                 baselines.entry(key).or_insert(before);
             }
         }
         let thinned_since = batch_log.thinned_since(held).filter(|_| missing_from.is_none());
-        for Undrained { db, name, mut baseline } in keys.take_undrained() {
+        for Undrained { db, name, mut baseline } in Undrained::take_all(keys) {
             if let Some(since) = thinned_since {
                 baseline = Baseline {
                     own: baseline.own.opened_by(since),
@@ -66,7 +66,7 @@ impl OwnBatchLogs<'_> {
             known.and_modify(|known| known.own.note_members_of(&baseline.own)).or_insert(baseline);
         }
         if let Some(since) = thinned_since {
-            for (key, before) in with_baselines(keys.all_names(), BTreeMap::new(), since) {
+            for (key, before) in with_baselines(keys.states().all_names(), BTreeMap::new(), since) {
                 baselines.entry(key).or_insert(before);
             }
         }
@@ -88,7 +88,7 @@ impl OwnBatchLogs<'_> {
             if last > held {
                 let of = |(key, before)| UnreplicatedKey::of(keys, key, before, (batch_log, held));
                 let written = replayed.keys_after(batch_log, held, last);
-                let written = written.map_or_else(|| keys.all_names(), Vec::from_iter);
+                let written = written.map_or_else(|| keys.states().all_names(), Vec::from_iter);
                 let delivered = replayed.baselines(batch_log, held);
                 let since = epochs.confirmed(batch_log.epoch).upto(held);
                 unreplicated.extend(with_baselines(written, delivered, since).filter_map(of));

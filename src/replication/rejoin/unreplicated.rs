@@ -49,7 +49,7 @@ impl UnreplicatedKey {
 
     /// Reads the undelivered writes from the current state of the key, and marks them as not sent.
     pub(super) fn read(self, keys: &Keys<'_>) -> Option<UnreplicatedKey> {
-        let state = keys.replicated_state(KeyRef::new(self.db, &self.name))?;
+        let state = keys.states().replicated(KeyRef::new(self.db, &self.name))?;
         let delivered = self.delivered(MissingWrites::Unknown);
         let state = state.undelivered(&delivered, &Key::default(), keys.now_ms());
         (state != Key::default()).then(|| UnreplicatedKey {

@@ -10,8 +10,7 @@ use crate::table::{
 };
 use headcount_base::double::parse_f64;
 use headcount_base::{Name, Replica, Stamp, Tag};
-use headcount_crdt::MembersView;
-use headcount_crdt::{ConsumerGroup, End, StreamEntry, Value, position_stamp};
+use headcount_crdt::{ConsumerGroup, End, MembersView, StreamEntry, Value, position_stamp};
 
 /// Maximum length of a string that is taken for a count. Claiming it needs a copy.
 const COUNT_BYTES_MAX: usize = 64;
@@ -28,49 +27,47 @@ pub struct Claimant<'a> {
     pub ticket: Option<u64>,
 }
 
-impl<'k> Keys<'k> {
-    pub fn claimant<'a>(&self, key: KeyRef<'a>) -> Claimant<'a>
+/// Records the claims of the commands that run in a scope.
+#[derive(Clone, Copy)]
+pub struct ScopeClaims<'a, 'k> {
+    pub(super) keys: &'a Keys<'k>,
+}
+
+impl<'k> ScopeClaims<'_, 'k> {
+    pub fn claimant<'a>(self, key: KeyRef<'a>) -> Claimant<'a>
     where
         'k: 'a,
     {
-        let claims = &*self.keyspace.claims;
-        let claims =
-            (self.keyspace.has_peers() && claims.is_sampling(self.now_ms)).then_some(claims);
-        Claimant { claims, keyspace: self.keyspace, key, now_ms: self.now_ms, ticket: None }
+        let claims = &*self.keys.keyspace.claims;
+        let claims = (self.keys.keyspace.has_peers() && claims.is_sampling(self.keys.now_ms))
+            .then_some(claims);
+        Claimant {
+            claims,
+            keyspace: self.keys.keyspace,
+            key,
+            now_ms: self.keys.now_ms,
+            ticket: None,
+        }
     }
 
     /// Claims the count of a key, which the caller returns to a client and then deletes or
     /// overwrites. A string that is no number has no count.
-    pub fn claim_count(&self, key: KeyRef<'_>) {
+    pub fn claim_count(self, key: KeyRef<'_>) {
         let claimant = self.claimant(key);
         if claimant.claims.is_none() {
             return;
         }
-        let state = self.with_shard(self.keyspace.lock_of(key), |shard| {
+        let state = self.keys.with_shard(self.keys.keyspace.lock_of(key), |shard| {
             let entry = shard.find(key.hash, key.name)?;
-            let value = entry.string(self.now_ms).ok()??;
+            let value = entry.string(self.keys.now_ms).ok()??;
             let is_count =
                 value.len() <= COUNT_BYTES_MAX && parse_f64(&value).is_some_and(|it| it != 0.0);
-            is_count.then(|| entry.to_key(self.keyspace.me()))
+            is_count.then(|| entry.to_key(self.keys.keyspace.me()))
         });
         let incarnations = state.iter().flat_map(|state| state.incarnations());
-        let present = incarnations.filter(|it| !it.is_past(self.now_ms));
+        let present = incarnations.filter(|it| !it.is_past(self.keys.now_ms));
         for (tag, reset) in present.flat_map(|it| it.counter().live_parts()).take(RING_CLAIMS) {
             claimant.claim(ClaimKind::Count, tag, &[reset.map(u128::to_le_bytes).as_flattened()]);
-        }
-    }
-
-    /// Runs `set`, which writes a string because the key is missing, and claims the key.
-    pub fn claim_missing(&mut self, key: KeyRef<'_>, set: impl FnOnce(&mut Keys<'k>)) {
-        let claimant = self.claimant(key);
-        let Some(claims) = claimant.claims else { return set(self) };
-        let seen = self.state(key).map_or(Stamp::NEVER, |state| state.max_stamp());
-        set(self);
-        let (me, lock) = (self.keyspace.me(), self.keyspace.lock_of(key));
-        let tag = self.with_shard(lock, |shard| string_tag(shard.find(key.hash, key.name)?, me));
-        if let Some(tag) = tag {
-            claimant.claim(ClaimKind::SetNx, tag, &[]);
-            claims.add_contestable(key, Created::String { seen, tag }, self.now_ms);
         }
     }
 }
@@ -143,6 +140,20 @@ impl Claimant<'_> {
     pub fn note_explicit_id(&self) {
         if let Some(claims) = self.claims {
             claims.add_contestable(self.key, Created::StreamEntries, self.now_ms);
+        }
+    }
+
+    /// Runs `set`, which writes a string because the key is missing, and claims the key.
+    pub fn claim_missing<'k>(self, keys: &mut Keys<'k>, set: impl FnOnce(&mut Keys<'k>)) {
+        let Some(claims) = self.claims else { return set(keys) };
+        let key = self.key;
+        let seen = keys.states().whole(key).map_or(Stamp::NEVER, |state| state.max_stamp());
+        set(keys);
+        let (me, lock) = (keys.keyspace.me(), keys.keyspace.lock_of(key));
+        let tag = keys.with_shard(lock, |shard| string_tag(shard.find(key.hash, key.name)?, me));
+        if let Some(tag) = tag {
+            self.claim(ClaimKind::SetNx, tag, &[]);
+            claims.add_contestable(key, Created::String { seen, tag }, keys.now_ms);
         }
     }
 }

@@ -9,9 +9,9 @@ use super::compat::{self, CANCELLED_BY_WRITER};
 use super::history_writes::{sum_fields, whole_score};
 use super::members::Missing;
 use super::once_tokens;
+use super::token_pages::ScopeTokens;
 use crate::forms::{Entry, StoredType};
 use crate::key::{KeyRef, TOKENS};
-use crate::scope::Keys;
 use crate::table::{Count, Digest, Fact, Increment, MINUTE_MS, PagedToken, Run, user_id};
 use either::{Either, Left, Right};
 use headcount_base::codec::{Malformed, Reader, put_bytes, put_varint, put_varint_128};
@@ -61,7 +61,7 @@ impl Increment {
 }
 
 impl Count {
-    /// Reads what [`Keys::note_buckets`] has written about this increment.
+    /// Reads what [`ScopeTokens::note_buckets`] has written about this increment.
     fn read_buckets(&self, reader: &mut Reader<'_>) -> Result<Vec<Count>, Malformed> {
         let first = reader.varint()?;
         let mut read_cell = || Ok((Stamp(reader.varint()?), reader.varint_128()?));
@@ -152,7 +152,7 @@ fn start_of(digest: Digest) -> u64 {
     u64::from_le_bytes(std::array::from_fn(|at| digest[at]))
 }
 
-impl Keys<'_> {
+impl ScopeTokens<'_, '_> {
     /// Records in a token's hash that a user's command has just added an amount to a key. `user` is
     /// empty for all users who may write all keys.
     pub fn note_count(
@@ -162,14 +162,14 @@ impl Keys<'_> {
         counted: Counted<'_>,
         expires_at_ms: u64,
     ) {
-        let me = self.keyspace.me();
+        let me = self.keys.keyspace.me();
         let (mut note, mut buckets) = (vec![CANCELLED_BY_ALL], Vec::new());
         self.locate_count(counted, &mut buckets).put(&mut note);
         note.extend(buckets);
         let field = [&[0], &me.node.to_be_bytes()[..], &me.epoch.to_be_bytes(), user].concat();
         let of_users = once_tokens::name_of_users(token);
         // Only ONCE writes this key, so it cannot have another type.
-        let _ = self.edit_hash(KeyRef::new(TOKENS, &of_users), Missing::Create, |all| {
+        let _ = self.keys.edit_hash(KeyRef::new(TOKENS, &of_users), Missing::Create, |all| {
             all.set(&field, &note, MemberDeadline::Set(Some(expires_at_ms)))
         });
     }
@@ -193,13 +193,13 @@ impl Keys<'_> {
     /// cell, and the bits in which the minute differs from that of the cell's stamp. A
     /// fraction follows at the end.
     fn note_buckets(&mut self, key: KeyRef<'_>, by: &Either<i64, Decimal>, note: &mut Vec<u8>) {
-        if !self.keyspace.recording.has_history(key.name) {
+        if !self.keys.keyspace.recording.has_history(key.name) {
             return;
         }
         let (minute, is_alone) =
-            (self.now_ms / MINUTE_MS, self.keyspace.histories().writes_minutes_alone());
-        let fields = sum_fields(self.now_ms, is_alone);
-        if matches!(by, Left(by) if !self.write_last_increment(key, *by, &fields)) {
+            (self.keys.now_ms / MINUTE_MS, self.keys.keyspace.histories().writes_minutes_alone());
+        let fields = sum_fields(self.keys.now_ms, is_alone);
+        if matches!(by, Left(by) if !self.keys.history().write_last_increment(key, *by, &fields)) {
             return;
         }
         let name = Derived::History.name(key.name);
@@ -234,8 +234,9 @@ impl Keys<'_> {
                 self.own_fraction(key, Some(name)).map(of_fraction)
             }
             Increment::Score(name, by) => {
-                let score = self.entry(key).ok()??.values::<Score>(name, self.now_ms).pop()?;
-                let own = score.own(self.keyspace.me()).score?;
+                let score =
+                    self.keys.entry(key).ok()??.values::<Score>(name, self.keys.now_ms).pop()?;
+                let own = score.own(self.keys.keyspace.me()).score?;
                 by.is_finite().then_some((own.opened, own.seq.into()))
             }
         }
@@ -246,7 +247,7 @@ impl Keys<'_> {
         self.own_cells(key, field)?.float.map(|float| *float)
     }
 
-    /// What this replica has added to its float cell since [`Keys::own_fraction`] returned
+    /// What this replica has added to its float cell since [`ScopeTokens::own_fraction`] returned
     /// `before`. That can differ from a command's argument, because the sum is rounded.
     pub fn fraction_since(
         &self,
@@ -265,9 +266,9 @@ impl Keys<'_> {
 
     /// This replica's cells in a string, or in a field of a hash.
     fn own_cells(&self, key: KeyRef<'_>, field: Option<&[u8]>) -> Option<LocalContribution> {
-        let (me, entry) = (self.keyspace.me(), self.entry(key).ok()??);
+        let (me, entry) = (self.keys.keyspace.me(), self.keys.entry(key).ok()??);
         Some(match field {
-            Some(name) => entry.values::<Field>(name, self.now_ms).pop()?.own(me),
+            Some(name) => entry.values::<Field>(name, self.keys.now_ms).pop()?.own(me),
             None => entry.own(me),
         })
     }

@@ -3,9 +3,7 @@
 
 use super::digest::Digest;
 use super::value_snapshot::Value;
-use crate::forms::{AccessError, Entry, StoredType, with_data_type};
-use crate::key::KeyRef;
-use crate::scope::Keys;
+use crate::forms::{Entry, StoredType};
 use headcount_base::Replica;
 
 /// The operations that differ between collection types. Each gets an entry of its own type, whose
@@ -23,16 +21,5 @@ pub(super) trait DataType: StoredType {
     /// The expiry time that TTL shows for a key without a deadline, if the type has one.
     fn implied_deadline_ms(_entry: &Entry, _now_ms: u64) -> Option<u64> {
         None
-    }
-}
-
-impl Keys<'_> {
-    /// The expiry time that TTL shows for a key without a deadline; `None` for most types.
-    pub fn implied_deadline_ms(&self, key: KeyRef<'_>) -> Result<Option<u64>, AccessError> {
-        let of_entry = |entry: &Entry| {
-            let kind = entry.kind(self.now_ms)?;
-            with_data_type!(kind, T => T::implied_deadline_ms(entry, self.now_ms))?
-        };
-        Ok(self.entry(key)?.and_then(of_entry))
     }
 }

@@ -1,167 +1,25 @@
-//! Operations on whole databases: SCAN, KEYS, RANDOMKEY, DBSIZE, FLUSHDB, SWAPDB.
+//! Changes of whole databases: FLUSHDB, SWAPDB.
 
 use super::value_snapshot::ValueSnapshot;
-use crate::forms::Entry;
 use crate::key::KeyRef;
-use crate::scope::Keys;
-use crate::scope::Notice;
-use crate::table::{SHARDS_MAX, Shard, db_of, lock_number};
-use headcount_base::hash::hash_name;
-use headcount_base::{Name, key_slot};
-use headcount_crdt::Kind;
-use rand::RngExt;
-use rand::seq::IndexedRandom;
+use crate::scope::{Keys, Notice};
+use crate::table::{db_of, lock_number};
+use headcount_base::Name;
 
-/// Number of low bits of a SCAN cursor that hold the hash at which the scan of a shard continues.
-/// The shard's number is above them.
-const POSITION_BITS: u32 = 20;
-/// Number of bits of a SCAN cursor.
-pub const SCAN_CURSOR_BITS: u32 = POSITION_BITS + 10;
-const _: () = assert!(SHARDS_MAX <= 1 << (SCAN_CURSOR_BITS - POSITION_BITS));
-const POSITION_MASK: u64 = (1 << POSITION_BITS) - 1;
-
-/// Number of random shards that RANDOMKEY tries before it goes through all of them.
-const SHARDS_DRAWN: usize = 256;
-
-/// Maximum number of pages into which SCAN divides a shard, whatever COUNT says, because each page
-/// reads the whole shard.
-const PAGES_A_SHARD: usize = 32;
-
-/// Maximum number of invisible entries (tombstones) that one call of SCAN skips before it replies.
-const HIDDEN_A_PAGE: usize = 10_000;
-
-/// One reply of SCAN.
-#[derive(Debug, Default)]
-pub struct ScanPage {
-    /// The cursor to continue with; 0 at the end.
-    pub cursor: u64,
-    pub names: Vec<Vec<u8>>,
+/// Changes whole databases, whose shards the scope holds exclusively.
+pub struct Databases<'a, 'k> {
+    pub(super) keys: &'a mut Keys<'k>,
 }
 
-impl Keys<'_> {
-    /// Number of keys in a database. As in Redis, it includes expired keys that are not reclaimed
-    /// yet.
-    pub fn len(&self, db: u16) -> usize {
-        // `Keyspace::shards_to_count` gives the reason for the order.
-        self.keyspace.locks_of(db).rev().map(|lock| self.with_shard(lock, Shard::visible)).sum()
-    }
-
-    /// Whether a database holds no keys.
-    pub fn is_empty(&self, db: u16) -> bool {
-        self.len(db) == 0
-    }
-
-    /// SCAN: visits the next `count` keys from `cursor` on, and returns those that `wanted`
-    /// accepts. Pages are longer if the database has more than about 30,000 times `count` keys.
-    ///
-    /// Keys come in the order of their hashes, shard by shard. So a key that exists throughout is
-    /// returned exactly once, however the tables grow or shrink meanwhile. No two shards are locked
-    /// at once.
-    pub fn scan(
-        &self,
-        db: u16,
-        cursor: u64,
-        count: usize,
-        wanted: &mut dyn FnMut(&[u8], Kind) -> bool,
-    ) -> ScanPage {
-        let mut page = ScanPage::default();
-        let (mut left, mut hidden) = (count.max(1), 0);
-        let (mut shard, mut from) = ((cursor >> POSITION_BITS) as usize, cursor & POSITION_MASK);
-        let locks: Vec<u32> = self.keyspace.locks_of(db).collect();
-        while let Some(lock) = locks.get(shard) {
-            let next = self.with_shard(*lock, |s| {
-                hidden += s.len() - s.visible();
-                self.scan_shard(s, from, &mut left, wanted, &mut page)
-            });
-            (shard, from) = next.map_or((shard + 1, 0), |position| (shard, position));
-            if (left == 0 || hidden > HIDDEN_A_PAGE) && shard < locks.len() {
-                page.cursor = (shard as u64) << POSITION_BITS | from;
-                return page;
-            }
-        }
-        page
-    }
-
-    /// Visits up to `left` keys of a shard from position `from` on. Returns the position to
-    /// continue from if the shard has more; `left` is 0 then.
-    fn scan_shard(
-        &self,
-        shard: &Shard,
-        from: u64,
-        left: &mut usize,
-        wanted: &mut dyn FnMut(&[u8], Kind) -> bool,
-        page: &mut ScanPage,
-    ) -> Option<u64> {
-        let positions = shard.iter_visible();
-        let positions = positions.map(|entry| (hash_name(&entry.name) & POSITION_MASK, entry));
-        let mut rest: Vec<(u64, &Entry)> = positions.filter(|(at, _)| *at >= from).collect();
-        let most = (*left).max(shard.visible() / PAGES_A_SHARD);
-        let mut next = None;
-        if rest.len() > most {
-            let (_, (end, _), after) = rest.select_nth_unstable_by_key(most - 1, |(at, _)| *at);
-            // Keys at one position are taken together, because the cursor cannot tell them apart.
-            let end = *end;
-            next = after.iter().map(|(at, _)| *at).filter(|at| *at > end).min();
-            rest.retain(|(at, _)| *at <= end);
-        }
-        *left = left.saturating_sub(rest.len());
-        for (_, entry) in &rest {
-            if let Some(kind) = entry.seen(self.keyspace.me(), self.now_ms)
-                && wanted(&entry.name, kind)
-            {
-                page.names.push(entry.name.to_vec());
-            }
-        }
-        next
-    }
-
-    /// Visits every visible key of a database.
-    pub fn for_each_name(&self, db: u16, visit: &mut dyn FnMut(&[u8])) {
-        self.for_each_entry(db, &mut |entry| visit(&entry.name));
-    }
-
-    /// Visits every visible key of a database in a hash slot.
-    pub fn for_each_in_slot(&self, db: u16, slot: u16, visit: &mut dyn FnMut(&[u8])) {
-        self.for_each_entry(db, &mut |entry| {
-            if key_slot(&entry.name) == slot {
-                visit(&entry.name);
-            }
-        });
-    }
-
-    /// Visits every visible entry of a database.
-    pub(crate) fn for_each_entry(&self, db: u16, visit: &mut dyn FnMut(&Entry)) {
-        for lock in self.keyspace.locks_of(db) {
-            self.with_shard(lock, |shard| {
-                shard.iter_visible().filter(|entry| self.is_visible(entry)).for_each(&mut *visit);
-            });
-        }
-    }
-
-    /// A visible key, chosen almost uniformly; `None` if there is none.
-    pub fn random_name(&self, db: u16) -> Option<Vec<u8>> {
-        let locks: Vec<u32> = self.keyspace.locks_of(db).collect();
-        // Each shard is drawn independently. Walking on from the first one would favour keys that
-        // come after empty shards.
-        let drawn = (0..SHARDS_DRAWN).filter_map(|_| locks.choose(&mut rand::rng()));
-        let sample = |lock: &u32| {
-            let position = rand::rng().random::<u32>() as usize;
-            self.with_shard(*lock, |shard| {
-                let entry = shard.sample(position, |entry| self.is_visible(entry))?;
-                Some(entry.name.to_vec())
-            })
-        };
-        drawn.chain(&locks).find_map(sample)
-    }
-
+impl Databases<'_, '_> {
     /// FLUSHDB: deletes all keys of a database, whose shards the scope holds exclusively. The
     /// removed data is freed after the locks are released.
     pub fn flush(&mut self, db: u16) {
-        let needs_no_tombstones = self.needs_no_tombstones();
+        let needs_no_tombstones = self.keys.needs_no_tombstones();
         for lock in self.locks_held(db) {
-            self.write_sums(lock);
+            self.keys.history().write_sums(lock);
             match needs_no_tombstones {
-                true => self.flush_shard(lock),
+                true => self.keys.flush_shard(lock),
                 false => _ = self.delete_shard(db, lock, |_| true),
             }
         }
@@ -176,7 +34,7 @@ impl Keys<'_> {
         is_meant: impl Fn(u64) -> bool,
     ) -> usize {
         let names: Vec<Name> =
-            self.shard_by_lock(lock).iter_visible().map(|entry| entry.name.clone()).collect();
+            self.keys.shard_by_lock(lock).iter_visible().map(|entry| entry.name.clone()).collect();
         let keys = names.iter().map(|name| KeyRef::new(db, name));
         keys.filter(|key| is_meant(key.hash)).for_each(|key| self.delete_unexpired(key));
         names.len()
@@ -184,9 +42,9 @@ impl Keys<'_> {
 
     pub(super) fn delete_unexpired(&mut self, key: KeyRef<'_>) {
         // An expired key may not be reclaimed yet. It has to expire, not be deleted.
-        self.purge_expired(key);
-        if self.exists(key) == Ok(true) {
-            self.delete(key);
+        self.keys.purge_expired(key);
+        if self.keys.exists(key) == Ok(true) {
+            self.keys.delete(key);
         }
     }
 
@@ -198,43 +56,43 @@ impl Keys<'_> {
         }
         self.finish_flush();
         for lock in [self.locks_held(a), self.locks_held(b)].concat() {
-            self.write_sums(lock);
+            self.keys.history().write_sums(lock);
         }
-        if !self.keyspace.history.tracks_changes() {
-            self.keyspace.recording.note_all();
-            let sweep = &self.keyspace.sweep;
+        if !self.keys.keyspace.history.tracks_changes() {
+            self.keys.keyspace.recording.note_all();
+            let sweep = &self.keys.keyspace.sweep;
             for (lock_a, lock_b) in self.locks_held(a).into_iter().zip(self.locks_held(b)) {
                 self.purge_watched([lock_a, lock_b]);
-                let from_a = self.shard_by_lock(lock_a).take_all();
-                let from_b = self.shard_by_lock(lock_b).take_all();
-                self.shard_by_lock(lock_a).put_all(from_b, sweep);
-                self.shard_by_lock(lock_b).put_all(from_a, sweep);
+                let from_a = self.keys.shard_by_lock(lock_a).take_all();
+                let from_b = self.keys.shard_by_lock(lock_b).take_all();
+                self.keys.shard_by_lock(lock_a).put_all(from_b, sweep);
+                self.keys.shard_by_lock(lock_b).put_all(from_a, sweep);
             }
             return;
         }
         // The keys are moved, not created, so they cause no `new` events.
         let notice = Notice::REPLACEMENT;
-        let (names_a, names_b) = (self.names(a), self.names(b));
-        if self.needs_no_tombstones() {
+        let (names_a, names_b) = (self.keys.listing().names(a), self.keys.listing().names(b));
+        if self.keys.needs_no_tombstones() {
             let from_a = names_a.iter().map(|name| KeyRef::new(a, name));
-            let from_a: Vec<_> = from_a.map(|key| (key, self.take_deleted(key))).collect();
+            let from_a: Vec<_> = from_a.map(|key| (key, self.keys.take_deleted(key))).collect();
             for name in &names_b {
-                self.relocate(KeyRef::new(b, name), KeyRef::new(a, name), notice);
+                self.keys.relocate(KeyRef::new(b, name), KeyRef::new(a, name), notice);
             }
             for (key, entry) in from_a {
-                self.notify_watchers(key);
+                self.keys.notify_watchers(key);
                 if let Some(entry) = entry {
-                    self.settle(KeyRef::new(b, key.name), entry, notice);
+                    self.keys.settle(KeyRef::new(b, key.name), entry, notice);
                 }
             }
             return;
         }
         let from_a: Vec<_> = names_a.iter().filter_map(|n| self.take(KeyRef::new(a, n))).collect();
         for name in &names_b {
-            self.rename_with(KeyRef::new(b, name), KeyRef::new(a, name), notice);
+            self.keys.copies().rename_with(KeyRef::new(b, name), KeyRef::new(a, name), notice);
         }
         for (name, value_snapshot) in names_a.iter().zip(&from_a) {
-            self.put(KeyRef::new(b, name), value_snapshot, notice);
+            self.keys.copies().put(KeyRef::new(b, name), value_snapshot, notice);
         }
     }
 
@@ -243,37 +101,29 @@ impl Keys<'_> {
     fn purge_watched(&mut self, locks: [u32; 2]) {
         let hashes: Vec<u64> = locks
             .iter()
-            .flat_map(|lock| self.shard_by_lock(*lock).watched_hashes().collect::<Vec<_>>())
+            .flat_map(|lock| self.keys.shard_by_lock(*lock).watched_hashes().collect::<Vec<_>>())
             .collect();
         for lock in locks {
             for hash in &hashes {
-                let shard = self.shard_by_lock(lock);
+                let shard = self.keys.shard_by_lock(lock);
                 let names: Vec<_> =
                     shard.iter_hash(*hash).map(|entry| entry.name.clone()).collect();
-                names.iter().for_each(|name| self.purge_expired(KeyRef::new(db_of(lock), name)));
+                names
+                    .iter()
+                    .for_each(|name| self.keys.purge_expired(KeyRef::new(db_of(lock), name)));
             }
         }
     }
 
     fn take(&mut self, key: KeyRef<'_>) -> Option<ValueSnapshot> {
-        let value_snapshot = self.value_snapshot(key);
-        self.delete(key);
+        let value_snapshot = self.keys.copies().value_snapshot(key);
+        self.keys.delete(key);
         value_snapshot
-    }
-
-    pub(super) fn names(&self, db: u16) -> Vec<Vec<u8>> {
-        let mut names = Vec::new();
-        self.for_each_name(db, &mut |name| names.push(name.to_vec()));
-        names
-    }
-
-    fn is_visible(&self, entry: &Entry) -> bool {
-        entry.seen(self.keyspace.me(), self.now_ms).is_some()
     }
 
     /// The lock numbers of a database that this scope holds.
     pub(super) fn locks_held(&self, db: u16) -> Vec<u32> {
         let (first, end) = (lock_number(db, 0), lock_number(db + 1, 0));
-        self.guards.locks().filter(|lock| (first..end).contains(lock)).collect()
+        self.keys.guards.locks().filter(|lock| (first..end).contains(lock)).collect()
     }
 }

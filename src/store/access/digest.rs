@@ -7,20 +7,27 @@ use super::data_type::DataType;
 use crate::forms::{Entry, with_data_type};
 use crate::key::KeyRef;
 use crate::scope::Keys;
-use headcount_crdt::MembersView;
-use headcount_crdt::Value;
+use headcount_crdt::{MembersView, Value};
 use sha1::{Digest as _, Sha1};
 
 /// A SHA-1 digest, which DEBUG DIGEST prints in hex.
 pub type Digest = [u8; 20];
 
-impl Keys<'_> {
+/// Computes the digests of DEBUG DIGEST.
+#[derive(Clone, Copy)]
+pub struct Digester<'a, 'k> {
+    pub(super) keys: &'a Keys<'k>,
+}
+
+impl Digester<'_, '_> {
     /// The digest of all databases. The scope must hold the whole keyspace.
-    pub fn digest(&self) -> Digest {
+    pub fn digest(self) -> Digest {
         let mut all = Digest::default();
-        for db in 0..self.keyspace.databases() {
+        for db in 0..self.keys.keyspace.databases() {
             let mut entries = Vec::new();
-            self.for_each_entry(db, &mut |entry| entries.push(self.digest_entry(entry)));
+            self.keys
+                .listing()
+                .for_each_entry(db, &mut |entry| entries.push(self.digest_entry(entry)));
             if !entries.is_empty() {
                 mix(&mut all, &u32::from(db).to_be_bytes());
             }
@@ -30,9 +37,9 @@ impl Keys<'_> {
     }
 
     /// DEBUG DIGEST-VALUE: the digest of one key's value; all zeros if there is no such key.
-    pub fn digest_value(&self, key: KeyRef<'_>) -> Digest {
+    pub fn digest_value(self, key: KeyRef<'_>) -> Digest {
         let mut digest = Digest::default();
-        self.with_shard(self.keyspace.lock_of(key), |shard| {
+        self.keys.with_shard(self.keys.keyspace.lock_of(key), |shard| {
             if let Some(entry) = shard.find(key.hash, key.name) {
                 self.mix_entry(&mut digest, entry);
             }
@@ -40,7 +47,7 @@ impl Keys<'_> {
         digest
     }
 
-    fn digest_entry(&self, entry: &Entry) -> Digest {
+    fn digest_entry(self, entry: &Entry) -> Digest {
         let mut digest = Digest::default();
         mix(&mut digest, &entry.name);
         self.mix_entry(&mut digest, entry);
@@ -48,12 +55,14 @@ impl Keys<'_> {
     }
 
     /// Mixes in an entry without its expired data.
-    fn mix_entry(&self, digest: &mut Digest, entry: &Entry) {
-        match entry.first_expiry_ms() > self.now_ms {
-            true => mix_purged(digest, entry, self.now_ms),
-            false => {
-                mix_purged(digest, &entry.purged(self.keyspace.me(), self.now_ms), self.now_ms)
-            }
+    fn mix_entry(self, digest: &mut Digest, entry: &Entry) {
+        match entry.first_expiry_ms() > self.keys.now_ms {
+            true => mix_purged(digest, entry, self.keys.now_ms),
+            false => mix_purged(
+                digest,
+                &entry.purged(self.keys.keyspace.me(), self.keys.now_ms),
+                self.keys.now_ms,
+            ),
         };
     }
 }

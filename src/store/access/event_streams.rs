@@ -181,7 +181,7 @@ impl<'k> RecordedKeys<'k> {
         let mut keys = self.open(&all);
         for it in written {
             if is_in_the_way(&keys, it) {
-                keys.displace(it.0);
+                keys.copies().displace(it.0);
             }
         }
         keys

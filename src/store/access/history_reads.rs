@@ -1,9 +1,9 @@
 //! Reads the history of a key, and derives the hours and days of its latest minutes.
 
 use super::buckets::{Aggregation, Bucket, GAUGE, HistoryField, Period, Resolution};
+use super::history_writes::ScopeHistory;
 use crate::forms::AccessError;
 use crate::key::KeyRef;
-use crate::scope::Keys;
 use crate::table::MINUTE_MS;
 use headcount_base::decimal::Decimal;
 use headcount_base::derived_key::Derived;
@@ -81,35 +81,35 @@ impl KeyHistory {
     }
 }
 
-impl Keys<'_> {
+impl ScopeHistory<'_, '_> {
     /// Reads the history of a key.
     ///
     /// # Errors
     /// [`AccessError::NeedsExclusive`] if the scope holds the key only shared.
-    pub fn history(
+    pub fn read(
         &mut self,
         key: KeyRef<'_>,
         rules: &RecordingRules,
     ) -> Result<KeyHistory, AccessError> {
-        if !self.is_exclusive(key) {
+        if !self.keys.is_exclusive(key) {
             return Err(AccessError::NeedsExclusive);
         }
-        self.write_sums(self.keyspace.lock_of(key));
+        self.write_sums(self.keys.keyspace.lock_of(key));
         let name = Derived::History.name(key.name);
         let stored = KeyRef::new(key.db, &name);
-        self.purge_opened(stored);
-        let trimmed_ms = self.keyspace.recording.trim_marks.get(self.now_ms);
+        self.keys.purge_opened(stored);
+        let trimmed_ms = self.keys.keyspace.recording.trim_marks.get(self.keys.now_ms);
         // The parts of a bucket that was removed are gone too.
         let kept_from_ms = |it: Resolution| {
             let trimmed_ms = trimmed_ms[it as usize..].iter().copied();
-            trimmed_ms.fold(it.kept_from_ms(rules, self.now_ms), u64::max)
+            trimmed_ms.fold(it.kept_from_ms(rules, self.keys.now_ms), u64::max)
         };
         let mut history = KeyHistory {
             kept_from_ms: Resolution::ALL.map(kept_from_ms),
             value: self.counter_value(key),
             ..KeyHistory::default()
         };
-        let Ok(Some(hash)) = self.hash(stored) else { return Ok(history) };
+        let Ok(Some(hash)) = self.keys.hash(stored) else { return Ok(history) };
         history.gauge_since_ms =
             hash.get(GAUGE).and_then(|minute| parse_u64(&minute)?.checked_mul(MINUTE_MS));
         for (field, value) in hash.fields() {

@@ -43,7 +43,12 @@ pub fn score_fraction(by: f64) -> Option<Decimal> {
     parse(by.to_string()).or_else(|| parse(format!("{by:.17}")))
 }
 
-impl Keys<'_> {
+/// Reads and writes the histories of the keys that a scope holds.
+pub struct ScopeHistory<'a, 'k> {
+    pub(super) keys: &'a mut Keys<'k>,
+}
+
+impl ScopeHistory<'_, '_> {
     /// Adds an increment of a field or score that was just applied to the key's history, if it has
     /// one.
     #[inline(always)]
@@ -51,7 +56,7 @@ impl Keys<'_> {
         self.note_if_recorded(key, by, None);
     }
 
-    /// As [`Keys::record_increment`], for an increment that has taken a counter to `value`.
+    /// As [`ScopeHistory::record_increment`], for an increment that has taken a counter to `value`.
     #[inline(always)]
     pub fn record_count(&self, key: KeyRef<'_>, by: i64, value: i64) {
         self.note_if_recorded(key, by, Some(value));
@@ -59,12 +64,12 @@ impl Keys<'_> {
 
     #[inline(always)]
     fn note_if_recorded(&self, key: KeyRef<'_>, by: i64, value: Option<i64>) {
-        let keyspace = self.keyspace;
+        let keyspace = self.keys.keyspace;
         if keyspace.recording.has_history(key.name) {
             let note = |shard: &Shard| {
-                keyspace.recording.note_increment(shard, key, by, value, self.now_ms)
+                keyspace.recording.note_increment(shard, key, by, value, self.keys.now_ms)
             };
-            self.with_shard(keyspace.lock_of(key), note);
+            self.keys.with_shard(keyspace.lock_of(key), note);
         }
     }
 
@@ -79,14 +84,16 @@ impl Keys<'_> {
             highest: if has_fallen { &value - by } else { value },
             has_fallen,
         });
-        let fields = sum_fields(self.now_ms, self.keyspace.histories().writes_minutes_alone());
-        self.add_to_buckets(key, self.now_ms, &fields, level, |history, field| {
+        let fields =
+            sum_fields(self.keys.now_ms, self.keys.keyspace.histories().writes_minutes_alone());
+        self.add_to_buckets(key, self.keys.now_ms, &fields, level, |history, field| {
             let tag = history.write.tag;
             history.change(field, Keep, |sum| sum.add_decimal(tag, by));
         });
     }
 
-    /// As [`Keys::record_decimal`], for an increment of a score. An infinite one is left out.
+    /// As [`ScopeHistory::record_decimal`], for an increment of a score. An infinite one is left
+    /// out.
     pub fn record_score(&mut self, key: KeyRef<'_>, by: f64) {
         if let Some(by) = whole_score(by) {
             return self.record_increment(key, by);
@@ -100,23 +107,23 @@ impl Keys<'_> {
     pub(super) fn record_peak(&mut self, key: KeyRef<'_>) {
         if let Some(size) = self.size_of(key) {
             let name = Derived::History.name(key.name);
-            self.raise_peaks(KeyRef::new(key.db, &name), self.now_ms, &size);
+            self.raise_peaks(KeyRef::new(key.db, &name), self.keys.now_ms, &size);
         }
     }
 
     fn size_of(&self, key: KeyRef<'_>) -> Option<Decimal> {
-        let size = match self.kind(key).ok()?? {
+        let size = match self.keys.kind(key).ok()?? {
             Kind::String => {
                 let history = Derived::History.name(key.name);
-                let is_gauge = self.hash(KeyRef::new(key.db, &history)).ok()??.contains(GAUGE);
+                let is_gauge = self.keys.hash(KeyRef::new(key.db, &history)).ok()??.contains(GAUGE);
                 return self.counter_value(key).filter(|_| is_gauge);
             }
-            Kind::Set => self.set(key).ok()??.len() as u128,
-            Kind::Hash => self.hash(key).ok()??.len() as u128,
-            Kind::SortedSet => self.sorted(key).ok()??.len() as u128,
-            Kind::List => self.list(key).ok()??.len() as u128,
-            Kind::Stream => self.stream(key).ok()??.length() as u128,
-            Kind::Limit => self.limit_usage(key, None).ok()?.others,
+            Kind::Set => self.keys.set(key).ok()??.len() as u128,
+            Kind::Hash => self.keys.hash(key).ok()??.len() as u128,
+            Kind::SortedSet => self.keys.sorted(key).ok()??.len() as u128,
+            Kind::List => self.keys.list(key).ok()??.len() as u128,
+            Kind::Stream => self.keys.stream(key).ok()??.length() as u128,
+            Kind::Limit => self.keys.limit_usage(key, None).ok()?.others,
             #[cfg(feature = "trial")]
             _ => return None,
         };
@@ -125,14 +132,14 @@ impl Keys<'_> {
 
     /// The value of a string that is a number.
     pub(super) fn counter_value(&self, key: KeyRef<'_>) -> Option<Decimal> {
-        Decimal::parse(&self.entry(key).ok()??.string(self.now_ms).ok()??)
+        Decimal::parse(&self.keys.entry(key).ok()??.string(self.keys.now_ms).ok()??)
     }
 
     /// Raises this replica's peaks of a minute, and of its hour and day.
     fn raise_peaks(&mut self, history: KeyRef<'_>, at_ms: u64, peak: &Decimal) {
-        let rules = self.keyspace.recording.rules();
+        let rules = self.keys.keyspace.recording.rules();
         let Some(rules) = rules.filter(|_| *peak > Decimal::default()) else { return };
-        let me = self.keyspace.me();
+        let me = self.keys.keyspace.me();
         let writer = match is_planted!(PeaksShareField) {
             true => ":".to_owned(),
             false => format!(":{:x}.{:x}", me.node, me.epoch),
@@ -151,8 +158,8 @@ impl Keys<'_> {
 
     /// Writes the pending sums of a shard that the scope holds exclusively.
     pub(crate) fn write_sums(&mut self, lock: u32) {
-        let mut sums = std::mem::take(self.shard_by_lock(lock).sums.get_mut());
-        let is_alone = self.keyspace.histories().writes_minutes_alone();
+        let mut sums = std::mem::take(self.keys.shard_by_lock(lock).sums.get_mut());
+        let is_alone = self.keys.keyspace.histories().writes_minutes_alone();
         for pending in sums.as_slice().iter().filter(|it| it.sum != 0 || it.level.is_some()) {
             let key = KeyRef { db: db_of(lock), name: &pending.name, hash: pending.hash };
             let fields = sum_fields(pending.at_ms, is_alone);
@@ -161,7 +168,7 @@ impl Keys<'_> {
             });
         }
         sums.retain(|_| false);
-        *self.shard_by_lock(lock).sums.get_mut() = sums;
+        *self.keys.shard_by_lock(lock).sums.get_mut() = sums;
     }
 
     /// Writes the increment that was just recorded by itself, after all earlier ones, so that the
@@ -172,13 +179,13 @@ impl Keys<'_> {
         by: i64,
         fields: &[FieldName],
     ) -> bool {
-        let now_ms = self.now_ms;
-        let own = self.shard_mut(key).sums.get_mut().find(key, now_ms);
+        let now_ms = self.keys.now_ms;
+        let own = self.keys.shard_mut(key).sums.get_mut().find(key, now_ms);
         let Some(own) = own.filter(|_| by != 0) else { return false };
         own.sum -= i128::from(by);
         let level = own.level.take();
-        self.write_sums(self.keyspace.lock_of(key));
-        self.add_to_buckets(key, self.now_ms, fields, level, |history, field| {
+        self.write_sums(self.keys.keyspace.lock_of(key));
+        self.add_to_buckets(key, self.keys.now_ms, fields, level, |history, field| {
             history.add_to_sum(field, by.into());
         })
     }
@@ -196,7 +203,7 @@ impl Keys<'_> {
         let has_fallen = level.as_ref().is_some_and(|it| it.has_fallen);
         let name = Derived::History.short_name(key.name);
         let stored = KeyRef::new(key.db, &name);
-        let shard = self.shard_mut(key);
+        let shard = self.keys.shard_mut(key);
         let has_only_sums = |it: &Entry| !it.flags.has(DIRTY) || it.flags.has(PARTLY_DIRTY);
         let omits_others = shard.find(key.hash, key.name).is_some_and(Entry::can_omit_other_counts)
             && shard.find(stored.hash, stored.name).is_some_and(has_only_sums);
@@ -212,7 +219,7 @@ impl Keys<'_> {
             self.raise_peaks(stored, at_ms, &level.highest.into());
         }
         if omits_others
-            && let Some(entry) = self.shard_mut(key).find(stored.hash, stored.name)
+            && let Some(entry) = self.keys.shard_mut(key).find(stored.hash, stored.name)
             && entry.flags.has(DIRTY)
             && matches!(*entry.state, State::Hash(_))
         {
@@ -230,7 +237,7 @@ impl Keys<'_> {
         minute: &[u8],
         edit: impl Fn(&mut HashEdit<'_>) -> R,
     ) -> Option<R> {
-        let recording = &self.keyspace.recording;
+        let recording = &self.keys.keyspace.recording;
         let edit_if_room = |history: &mut HashEdit<'_>| {
             let fields = history.view().len();
             if !recording.history_allowance().admits(fields > 0) && !history.view().contains(minute)
@@ -243,9 +250,9 @@ impl Keys<'_> {
                 .note_history_growth(history.view().len().saturating_sub(fields) * FIELD_BYTES);
             Some(result)
         };
-        let edited = self.edit_hash(history, Missing::Create, edit_if_room).or_else(|_| {
-            self.displace(history);
-            self.edit_hash(history, Missing::Create, edit_if_room)
+        let edited = self.keys.edit_hash(history, Missing::Create, edit_if_room).or_else(|_| {
+            self.keys.copies().displace(history);
+            self.keys.edit_hash(history, Missing::Create, edit_if_room)
         });
         edited.ok()??
     }
@@ -294,7 +301,7 @@ impl<'k> Histories<'k> {
         let Some(now_ms) = sums.iter().map(|pending| pending.at_ms).max() else { return shard };
         let mut keys =
             Keys::new(self.keyspace, Guards::One(lock, Guard::Exclusive(shard)), None, now_ms);
-        keys.write_sums(lock);
+        keys.history().write_sums(lock);
         match std::mem::replace(&mut keys.guards, Guards::none()) {
             Guards::One(_, Guard::Exclusive(shard)) => shard,
             _ => unreachable!("a scope keeps the locks with which it was created"),

@@ -1,6 +1,7 @@
-//! Writes the deadlines of keys.
+//! Reads and writes the deadlines of keys.
 
-use crate::forms::{DeadlineWriter, Entry};
+use super::data_type::DataType;
+use crate::forms::{AccessError, DeadlineWriter, Entry, with_data_type};
 use crate::key::KeyRef;
 use crate::scope::{Keys, Notice, Written};
 use headcount_crdt::{Key, Write};
@@ -53,6 +54,15 @@ impl Keys<'_> {
         self.change_part(key, Written::Deadline, notice, |entry, write| {
             entry.edit_key(write.replica(), write, |whole| edit(whole, write));
         });
+    }
+
+    /// The expiry time that TTL shows for a key without a deadline; `None` for most types.
+    pub fn implied_deadline_ms(&self, key: KeyRef<'_>) -> Result<Option<u64>, AccessError> {
+        let of_entry = |entry: &Entry| {
+            let kind = entry.kind(self.now_ms)?;
+            with_data_type!(kind, T => T::implied_deadline_ms(entry, self.now_ms))?
+        };
+        Ok(self.entry(key)?.and_then(of_entry))
     }
 }
 

@@ -1,25 +1,26 @@
 //! Copies a large collection straight to another key. A [`Value`](super::value_snapshot::Value) in
 //! between would take several times its memory.
 
-use super::value_snapshot::deadlines;
+use super::value_snapshot::{Copies, deadlines};
 use crate::forms::Entry;
 use crate::key::KeyRef;
-use crate::scope::{Keys, Notice};
+use crate::scope::Notice;
 use headcount_crdt::{Field, Kind, MemberDeadline, Score, StreamPart};
 
 /// The number of members beyond which a collection is large.
 const SMALL_MAX: usize = 10_000;
 
-impl Keys<'_> {
-    /// As [`Keys::copy`]. Returns `None` if `from` is no large collection.
+impl Copies<'_, '_> {
+    /// As [`Copies::copy`]. Returns `None` if `from` is no large collection.
     pub(crate) fn copy_large(
         &mut self,
         from: KeyRef<'_>,
         to: KeyRef<'_>,
         notice: Notice,
     ) -> Option<()> {
-        self.purge_expired(from);
-        let members = self.entry(from).ok()??.state.members().filter(|it| it.len() > SMALL_MAX)?;
+        self.keys.purge_expired(from);
+        let members =
+            self.keys.entry(from).ok()??.state.members().filter(|it| it.len() > SMALL_MAX)?;
         let fill = match members.kind() {
             Kind::Set => Self::fill_set,
             Kind::Hash => Self::fill_hash,
@@ -28,28 +29,28 @@ impl Keys<'_> {
             Kind::Stream => Self::fill_stream,
             _ => return None,
         };
-        let now_ms = self.now_ms;
-        let expires_at_ms = self.entry_touched(from).ok()??.deadline_ms(now_ms);
+        let now_ms = self.keys.now_ms;
+        let expires_at_ms = self.keys.entry_touched(from).ok()??.deadline_ms(now_ms);
         // Both keys may be in one shard, so a placeholder replaces the source while it is read. The
         // removal comes first, because it may move and read other entries.
-        self.vacate(to);
+        self.keys.vacate(to);
         let source = self.replace_entry(from, Entry::empty(from.name))?;
         let filled = fill(self, to, notice, &source);
         self.replace_entry(from, source);
         if expires_at_ms.is_some() {
-            self.set_deadline(to, expires_at_ms);
+            self.keys.set_deadline(to, expires_at_ms);
         }
         filled
     }
 
     fn replace_entry(&mut self, key: KeyRef<'_>, entry: Entry) -> Option<Entry> {
-        Some(std::mem::replace(self.shard_mut(key).find_mut(key.hash, key.name)?, entry))
+        Some(std::mem::replace(self.keys.shard_mut(key).find_mut(key.hash, key.name)?, entry))
     }
 
     fn fill_set(&mut self, to: KeyRef<'_>, notice: Notice, source: &Entry) -> Option<()> {
-        let members = source.members::<()>(self.now_ms).ok()??;
+        let members = source.members::<()>(self.keys.now_ms).ok()??;
         let deadline = deadlines(&members);
-        self.fill::<()>(to, notice, |set| {
+        self.keys.fill::<()>(to, notice, |set| {
             members
                 .iter()
                 .for_each(|name| _ = set.insert(name, MemberDeadline::Set(deadline(name))));
@@ -57,9 +58,9 @@ impl Keys<'_> {
     }
 
     fn fill_hash(&mut self, to: KeyRef<'_>, notice: Notice, source: &Entry) -> Option<()> {
-        let members = source.members::<Field>(self.now_ms).ok()??;
+        let members = source.members::<Field>(self.keys.now_ms).ok()??;
         let deadline = deadlines(&members);
-        self.fill::<Field>(to, notice, |hash| {
+        self.keys.fill::<Field>(to, notice, |hash| {
             for (name, value) in members.fields() {
                 hash.set(name, &value, MemberDeadline::Set(deadline(name)));
             }
@@ -67,9 +68,9 @@ impl Keys<'_> {
     }
 
     fn fill_sorted_set(&mut self, to: KeyRef<'_>, notice: Notice, source: &Entry) -> Option<()> {
-        let members = source.members::<Score>(self.now_ms).ok()??;
+        let members = source.members::<Score>(self.keys.now_ms).ok()??;
         let deadline = deadlines(&members);
-        self.fill::<Score>(to, notice, |set| {
+        self.keys.fill::<Score>(to, notice, |set| {
             for (name, score) in members.range(0..members.len()) {
                 set.write_until(name, score, MemberDeadline::Set(deadline(name)));
             }
@@ -77,12 +78,12 @@ impl Keys<'_> {
     }
 
     fn fill_list(&mut self, to: KeyRef<'_>, notice: Notice, source: &Entry) -> Option<()> {
-        source.list(self.now_ms).ok()?.map(|list| self.put_list(to, notice, list.iter()))
+        source.list(self.keys.now_ms).ok()?.map(|list| self.keys.put_list(to, notice, list.iter()))
     }
 
     fn fill_stream(&mut self, to: KeyRef<'_>, notice: Notice, source: &Entry) -> Option<()> {
-        let members = source.members::<StreamPart>(self.now_ms).ok()??;
-        self.fill::<StreamPart>(to, notice, |stream| {
+        let members = source.members::<StreamPart>(self.keys.now_ms).ok()??;
+        self.keys.fill::<StreamPart>(to, notice, |stream| {
             for (name, body, at_ms) in members.all().plain_parts() {
                 stream.put_named(&name, &body, at_ms);
             }

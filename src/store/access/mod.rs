@@ -1,9 +1,8 @@
 //! What commands do with the keys that they have locked. Each data type has a file, in which it
-//! implements the trait of `data_type`, and all collections share `members`. `databases` works on
-//! all keys of a database, `eviction` frees memory, `external` merges the changes of a followed
-//! Redis, and `direct` serves the short commands of a pipeline without opening a scope.
-//! `recorded`, `event_streams` and `feed_repair` read and write events, and `buckets` and
-//! the files `history_…` histories.
+//! implements the trait of `data_type`, and all collections share `members`. `direct` serves the
+//! short commands of a pipeline without opening a scope. All other features are types of their own,
+//! whose accessors are in `parts`. `recorded`, `event_streams` and `feed_repair` read and write
+//! events, and `buckets` and the files `history_…` histories.
 
 mod age;
 mod archives;
@@ -21,6 +20,7 @@ mod direct_write;
 mod event_streams;
 mod eviction;
 mod external;
+mod external_change;
 mod external_lists;
 mod external_names;
 mod feed_repair;
@@ -33,6 +33,7 @@ mod key_deadlines;
 mod large_copies;
 mod limit;
 mod list;
+mod listing;
 mod member_deadlines;
 mod members;
 pub mod once_tokens;
@@ -55,25 +56,26 @@ mod trial;
 mod value_elements;
 mod value_snapshot;
 
+pub use age::KeyUsage;
 pub use archives::Archives;
 pub use buckets::{Aggregation, Period, Resolution};
-pub use claims::Claimant;
+pub use claims::{Claimant, ScopeClaims};
 pub use count_note::Counted;
-pub use databases::SCAN_CURSOR_BITS;
-pub use digest::Digest;
+pub use databases::Databases;
+pub use digest::{Digest, Digester};
 pub use direct::{DIRECT_MAX_KEYS, DirectAccess, DirectKey};
-pub use eviction::Evictor;
-pub use eviction::Room;
-pub use external::{ExternalChange, ExternalWriter, StringWriters};
+pub use eviction::{Evictor, Room};
+pub use external::{ExternalWriter, ExternalWrites, StringWriters};
+pub use external_change::ExternalChange;
 pub use feed_repair::{FeedVerdict, MemberEvent};
 pub use flushing::Flusher;
 pub use hash::{HashEdit, HashView};
 pub use history_reads::{KeyHistory, Series};
 pub use history_trimming::Confirmation;
-pub use history_writes::Histories;
-pub use history_writes::score_fraction;
+pub use history_writes::{Histories, ScopeHistory, score_fraction};
 pub use limit::LimitReport;
 pub use list::ListEdit;
+pub use listing::{Listing, SCAN_CURSOR_BITS};
 pub use member_deadlines::{MemberDeadlines, MemberExpiry};
 pub use members::Missing;
 pub use pop_records::PopRecords;
@@ -82,4 +84,5 @@ pub use retries::Retries;
 pub use set::{SetEdit, SetView};
 pub use sorted_set::{AnySet, SortedEdit, SortedView};
 pub use stream::{EntryIds, StreamEdit, StreamView};
-pub use value_snapshot::Value;
+pub use token_pages::ScopeTokens;
+pub use value_snapshot::{Copies, Value};

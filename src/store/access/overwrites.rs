@@ -6,9 +6,8 @@
 //! write replaces the last value of a period by a value of a later period. If two nodes have each
 //! made such a write, neither has seen the other's.
 
-use super::claims::string_tag;
+use super::claims::{ScopeClaims, string_tag};
 use crate::key::KeyRef;
-use crate::scope::Keys;
 use crate::table::{Claim, ClaimKind, ScriptRead, ValueVersion};
 use headcount_base::{Name, Tag};
 use headcount_crdt::Field;
@@ -21,20 +20,20 @@ const READS_MAX: usize = 8;
 /// Maximum length of a value that is followed, which bounds the cost of comparing it.
 const VALUE_BYTES_MAX: usize = 4096;
 
-impl Keys<'_> {
+impl ScopeClaims<'_, '_> {
     /// Records that the running script has read a string.
-    pub fn note_string_read(&self, key: KeyRef<'_>) {
+    pub fn note_string_read(self, key: KeyRef<'_>) {
         self.note_reads(key, std::iter::once(None));
     }
 
     /// Records that the running script has read fields of a hash.
-    pub fn note_fields_read<'f>(&self, key: KeyRef<'_>, fields: impl Iterator<Item = &'f [u8]>) {
+    pub fn note_fields_read<'f>(self, key: KeyRef<'_>, fields: impl Iterator<Item = &'f [u8]>) {
         self.note_reads(key, fields.map(Some));
     }
 
-    fn note_reads<'f>(&self, key: KeyRef<'_>, fields: impl Iterator<Item = Option<&'f [u8]>>) {
-        let claims = &self.keyspace.claims;
-        if !self.keyspace.has_peers() || !claims.script_sample.is_open(self.now_ms) {
+    fn note_reads<'f>(self, key: KeyRef<'_>, fields: impl Iterator<Item = Option<&'f [u8]>>) {
+        let claims = &self.keys.keyspace.claims;
+        if !self.keys.keyspace.has_peers() || !claims.script_sample.is_open(self.keys.now_ms) {
             return;
         }
         let room = READS_MAX.saturating_sub(claims.script_reads.lock().len());
@@ -46,16 +45,16 @@ impl Keys<'_> {
     }
 
     /// Claims what the script that has just ended has overwritten, at most once for each key.
-    pub fn claim_overwrites(&self) {
-        if !self.keyspace.has_peers() {
+    pub fn claim_overwrites(self) {
+        if !self.keys.keyspace.has_peers() {
             return;
         }
-        let claims = &self.keyspace.claims;
+        let claims = &self.keys.keyspace.claims;
         let mut reads = std::mem::take(&mut *claims.script_reads.lock());
         if reads.is_empty() {
             return;
         }
-        claims.script_sample.count(self.now_ms);
+        claims.script_sample.count(self.keys.now_ms);
         // Nodes have to choose the same field, although HGETALL orders them differently.
         reads.sort_by(|a, b| (a.db, &a.name, &a.field).cmp(&(b.db, &b.name, &b.field)));
         for of_key in reads.chunk_by(|a, b| (a.db, &a.name) == (b.db, &b.name)) {
@@ -66,7 +65,7 @@ impl Keys<'_> {
         }
     }
 
-    fn overwrite_claim(&self, key: KeyRef<'_>, reads: &[ScriptRead]) -> Option<Claim> {
+    fn overwrite_claim(self, key: KeyRef<'_>, reads: &[ScriptRead]) -> Option<Claim> {
         let period = |tag: Tag| tag.stamp.ms() / PERIOD_MS;
         let mut claim = None;
         for read in reads {
@@ -81,7 +80,7 @@ impl Keys<'_> {
                 (Some(old), Some(new)) if claim.is_none() && period(old) < period(new) => {
                     let names = [field.unwrap_or_default(), &period(old).to_le_bytes()];
                     let kind = ClaimKind::Overwrite;
-                    claim = Some(Claim::new(kind, key, Tag::NEVER, &names, self.now_ms));
+                    claim = Some(Claim::new(kind, key, Tag::NEVER, &names, self.keys.now_ms));
                 }
                 _ => {}
             }
@@ -90,15 +89,18 @@ impl Keys<'_> {
     }
 
     /// Returns the version of a string or field, without counting as an access.
-    fn version(&self, key: KeyRef<'_>, field: Option<&[u8]>) -> Option<ValueVersion> {
+    fn version(self, key: KeyRef<'_>, field: Option<&[u8]>) -> Option<ValueVersion> {
         let hash_of = |value: &[u8]| (value.len() <= VALUE_BYTES_MAX).then(|| xxh3_64(value));
-        self.with_shard(self.keyspace.lock_of(key), |shard| {
+        self.keys.with_shard(self.keys.keyspace.lock_of(key), |shard| {
             let entry = shard.find(key.hash, key.name)?;
             let Some(field) = field else {
-                let hash = hash_of(&entry.string(self.now_ms).ok()??)?;
-                return Some(ValueVersion { hash, written: string_tag(entry, self.keyspace.me()) });
+                let hash = hash_of(&entry.string(self.keys.now_ms).ok()??)?;
+                return Some(ValueVersion {
+                    hash,
+                    written: string_tag(entry, self.keys.keyspace.me()),
+                });
             };
-            let fields = entry.members::<Field>(self.now_ms).ok()??;
+            let fields = entry.members::<Field>(self.keys.now_ms).ok()??;
             let hash = hash_of(&fields.get(field)?)?;
             let written = fields.value(field)?.to_counter().base().get().map(|base| base.0);
             Some(ValueVersion { hash, written })

@@ -7,10 +7,9 @@ use crate::forms::Entry;
 use crate::key::{KeyRef, is_hidden};
 use crate::locks::WaitPolicy;
 use crate::scope::{Author, Keys, Mode};
-use crate::table::Roster;
-use crate::table::{Keyspace, RecordingMemory, db_of};
+use crate::table::{Keyspace, RecordingMemory, Roster, db_of};
 use headcount_base::Name;
-use headcount_base::derived_key::{DISPLACED, Derived};
+use headcount_base::derived_key::Derived;
 use headcount_config::RecordingRules;
 use headcount_crdt::Field;
 
@@ -135,7 +134,7 @@ impl<'k> RecordedKeys<'k> {
 
     /// Notes the key's present size in its history.
     pub fn record_peak(&self, key: KeyRef<'_>) {
-        self.open(&[key]).record_peak(key);
+        self.open(&[key]).history().record_peak(key);
     }
 
     /// Looks at all keys of the next shard from `position` on, and adds the derived ones to
@@ -224,16 +223,5 @@ impl<'a> Sides<'a> {
     pub(super) fn event_for(&self, member: &[u8]) -> Option<bool> {
         let is_in = self.roster.contains(member);
         (is_in != self.is_announced(member) && (self.admits_joins || !is_in)).then_some(is_in)
-    }
-}
-
-impl Keys<'_> {
-    /// Renames a client's key that is in the way of a derived key. The scope holds both names.
-    pub(super) fn displace(&mut self, key: KeyRef<'_>) {
-        let name = [DISPLACED, key.name].concat();
-        // Some types cannot be renamed.
-        if !self.rename(key, KeyRef::new(key.db, &name)) {
-            self.delete(key);
-        }
     }
 }

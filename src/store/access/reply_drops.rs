@@ -7,8 +7,7 @@
 use super::members::Missing;
 use crate::key::{KeyRef, TOKENS};
 use crate::scope::{Keys, Mode};
-use crate::table::Tokens;
-use crate::table::{RECORD_HEAD_BYTES, is_large_record, is_record_field};
+use crate::table::{RECORD_HEAD_BYTES, Tokens, is_large_record, is_record_field};
 use headcount_base::Name;
 use headcount_config::Config;
 use headcount_crdt::{Deadline, MemberDeadline};

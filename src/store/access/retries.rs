@@ -8,6 +8,7 @@
 use super::count_note::Note;
 use super::members::Missing;
 use super::once_tokens;
+use super::token_pages::ScopeTokens;
 use crate::forms::Entry;
 use crate::key::{KeyRef, OF_USERS, TOKENS};
 use crate::scope::{Keys, Mode};
@@ -45,7 +46,7 @@ impl Retries<'_> {
         for fact in pending.members.iter().filter_map(|member| Fact::of_member(member).ok()) {
             self.keyspace.once.repeats.add(fact, true, now_ms);
         }
-        let paged = |digest| paged_notes(&open(once_tokens::pages()), digest);
+        let paged = |digest| paged_notes(&mut open(once_tokens::pages()), digest);
         pending.paged.into_iter().for_each(|digest| self.add_repeats(&paged(digest), now_ms));
         for name in &pending.noted {
             let digest = digest_of(name.strip_prefix(OF_USERS).unwrap_or_default());
@@ -107,17 +108,17 @@ impl Retries<'_> {
     }
 }
 
-impl Keys<'_> {
+impl ScopeTokens<'_, '_> {
     /// The entry of a key, if this node may have runs in it of which it has no tokens yet.
     fn entry_with_runs(&self, key: KeyRef<'_>) -> Option<&Entry> {
         let has_tokens =
-            self.keyspace.has_peers() && self.keyspace.database(TOKENS.into()).is_some();
-        (has_tokens && !is_planted!(SurplusKept)).then(|| self.entry(key).ok()?)?
+            self.keys.keyspace.has_peers() && self.keys.keyspace.database(TOKENS.into()).is_some();
+        (has_tokens && !is_planted!(SurplusKept)).then(|| self.keys.entry(key).ok()?)?
     }
 
     /// Remembers a counter that a client is about to read and reset (O5).
     pub(super) fn note_take(&self, key: KeyRef<'_>) {
-        let (me, now_ms) = (self.keyspace.me(), self.now_ms);
+        let (me, now_ms) = (self.keys.keyspace.me(), self.keys.now_ms);
         if let Some(entry) = self.entry_with_runs(key)
             && entry.heap_bytes() <= TAKEN_BYTES_MAX
             && entry.plain(me).is_none_or(|it| it.counted.is_some() && it.replica != me)
@@ -125,7 +126,7 @@ impl Keys<'_> {
             let (state, string) =
                 (entry.to_key(me), Part { member: Name::default(), kind: Kind::String });
             let counter = (key.db, Name::from_slice(key.name), string);
-            self.keyspace.once.repeats.note_take(
+            self.keys.keyspace.once.repeats.note_take(
                 counter,
                 state.progress(now_ms),
                 state.cell_sums(now_ms),
@@ -138,11 +139,16 @@ impl Keys<'_> {
     pub fn note_taken_fields<'n>(&self, key: KeyRef<'_>, names: impl Iterator<Item = &'n [u8]>) {
         let Some(entry) = self.entry_with_runs(key) else { return };
         for name in names.collect::<BTreeSet<_>>() {
-            let values = entry.values::<Field>(name, self.now_ms);
+            let values = entry.values::<Field>(name, self.keys.now_ms);
             let sums = values.iter().flat_map(|it| it.to_counter().cell_sums()).collect();
             let field = Part { member: Name::from_slice(name), kind: Kind::Hash };
             let counter = (key.db, Name::from_slice(key.name), field);
-            self.keyspace.once.repeats.note_take(counter, Progress::of(&values), sums, self.now_ms);
+            self.keys.keyspace.once.repeats.note_take(
+                counter,
+                Progress::of(&values),
+                sums,
+                self.keys.now_ms,
+            );
         }
     }
 }
@@ -180,8 +186,8 @@ fn repeated_members(keys: &Keys<'_>) -> Vec<Name> {
     all.iter().map(Name::from_slice).collect()
 }
 
-fn paged_notes(keys: &Keys<'_>, digest: Digest) -> Vec<Note> {
-    let tokens = keys.paged_tokens(digest).into_iter();
+fn paged_notes(keys: &mut Keys<'_>, digest: Digest) -> Vec<Note> {
+    let tokens = keys.tokens().paged_tokens(digest).into_iter();
     tokens.filter_map(|(tag, token)| Note::of_paged(tag, token)).collect()
 }
 

@@ -4,9 +4,8 @@ use super::members::{EditTarget, MembersEdit, Missing};
 use crate::forms::AccessError;
 use crate::key::KeyRef;
 use crate::scope::Keys;
-use headcount_crdt::MembersView;
 use headcount_crdt::{
-    EntryId, GcEpoch, MemberDeadline, NodeLedger, PartKind, PartName, StreamPart,
+    EntryId, GcEpoch, MemberDeadline, MembersView, NodeLedger, PartKind, PartName, StreamPart,
 };
 use std::ops::RangeInclusive;
 use std::sync::atomic::Ordering;

@@ -5,8 +5,7 @@ use crate::forms::{
     StringValue, extend,
 };
 use crate::key::KeyRef;
-use crate::scope::Notice;
-use crate::scope::{Keys, Written};
+use crate::scope::{Keys, Notice, Written};
 use headcount_base::Replica;
 use headcount_base::decimal::Decimal;
 use headcount_crdt::{Deadline, Key, Kind, Tombstones, Write};
@@ -65,7 +64,7 @@ impl Keys<'_> {
     /// GETDEL, GETSET: deletes or replaces a string that the client has read. Unlike DEL and SET,
     /// this spares expired increments ([`Key::take_string`]).
     pub fn take_string(&mut self, key: KeyRef<'_>, replacement: Option<&[u8]>) {
-        self.note_take(key);
+        self.tokens().note_take(key);
         let now_ms = self.now_ms;
         let may_have_expired = |entry: &Entry| {
             entry.has_superseded() || entry.is_past(now_ms) || entry.key().is_some()

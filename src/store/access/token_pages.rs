@@ -16,19 +16,24 @@ use headcount_crdt::Deadline;
 const SLACK_PART: u64 = 64;
 const SLACK_MIN_MS: u64 = 1_000;
 
-impl Keys<'_> {
+/// Finds and stores the tokens of ONCE, and notes what their commands have counted or taken.
+pub struct ScopeTokens<'a, 'k> {
+    pub(super) keys: &'a mut Keys<'k>,
+}
+
+impl ScopeTokens<'_, '_> {
     /// The records that pages have of a token which has not expired, the latest first. The scope
     /// holds [`once_tokens::to_lock`] exclusively.
-    pub fn find_token(&self, token: &[u8]) -> Vec<TokenRecord> {
+    pub fn find(&self, token: &[u8]) -> Vec<TokenRecord> {
         let mut found = self.paged_tokens(digest_of(token));
-        found.retain(|(_, token)| token.expires_at_ms > self.now_ms);
+        found.retain(|(_, token)| token.expires_at_ms > self.keys.now_ms);
         found.sort_by_key(|(tag, _)| std::cmp::Reverse(*tag));
         found.into_iter().map(|(_, token)| token.record).collect()
     }
 
     /// All records of a token in pages, each with the tag of its execution.
     pub(super) fn paged_tokens(&self, digest: Digest) -> Vec<(Tag, PagedToken)> {
-        let (pages, mut found) = (self.keyspace.once.pages_of(digest), Vec::new());
+        let (pages, mut found) = (self.keys.keyspace.once.pages_of(digest), Vec::new());
         for id in pages {
             self.read_page(id, &id.name(), |page, _| {
                 found.extend(page.find(digest).map(|token| (page.tag_of(&token), token)));
@@ -39,8 +44,8 @@ impl Keys<'_> {
 
     /// Puts the records of a token into this node's next batch, without their contents (O6). The
     /// scope holds [`once_tokens::to_lock`] exclusively.
-    pub fn repeat_token(&mut self, token: &[u8]) {
-        let keyspace = self.keyspace;
+    pub fn repeat(&mut self, token: &[u8]) {
+        let keyspace = self.keys.keyspace;
         if !keyspace.has_peers() {
             return;
         }
@@ -48,7 +53,8 @@ impl Keys<'_> {
         let pages = pages.into_iter().filter(|id| id.writer != keyspace.me()).map(PageId::name);
         for name in pages.chain([token.to_vec(), once_tokens::name_of_users(token)]) {
             let key = KeyRef::new(TOKENS, &name);
-            if let Some((entry, dirty)) = self.shard_mut(key).find_to_change(key.hash, key.name)
+            if let Some((entry, dirty)) =
+                self.keys.shard_mut(key).find_to_change(key.hash, key.name)
                 && entry.flags.has(VISIBLE)
             {
                 keyspace.mark_counted(keyspace.lock_of(key), dirty, key.hash, entry);
@@ -57,7 +63,7 @@ impl Keys<'_> {
     }
 
     /// Stores a token in a page, with the increment that its command has just made, if any.
-    pub fn add_token(
+    pub fn add(
         &mut self,
         token: &[u8],
         record: TokenRecord,
@@ -68,11 +74,11 @@ impl Keys<'_> {
             let mut buckets = Vec::new();
             PagedCount { count: self.locate_count(counted, &mut buckets), buckets }
         });
-        let (digest, ran_ms) = (digest_of(token), self.now_ms);
+        let (digest, ran_ms) = (digest_of(token), self.keys.now_ms);
         let token = PagedToken { digest, ran_ms, expires_at_ms, record, counted };
         let slack_ms = (expires_at_ms.saturating_sub(ran_ms) / SLACK_PART).max(SLACK_MIN_MS);
         let latest_ms = expires_at_ms.saturating_add(slack_ms);
-        let (keyspace, me) = (self.keyspace, self.keyspace.me());
+        let (keyspace, me) = (self.keys.keyspace, self.keys.keyspace.me());
         let open = keyspace.once.take_open(me, expires_at_ms..=latest_ms);
         let (id, page_ms) = open.filter(|(id, _)| self.append(*id, &token)).unwrap_or_else(|| {
             let id = PageId { writer: me, begun: keyspace.stamp(ran_ms) };
@@ -87,7 +93,7 @@ impl Keys<'_> {
         let name = id.name();
         let longer = self.read_page(id, &name, |page, bytes| [bytes, &page.encode(token)].concat());
         let Some(longer) = longer.filter(|it| it.len() <= PAGE_BYTES) else { return false };
-        self.set_string(KeyRef::new(TOKENS, &name), &longer, Deadline::Keep);
+        self.keys.set_string(KeyRef::new(TOKENS, &name), &longer, Deadline::Keep);
         true
     }
 
@@ -95,7 +101,7 @@ impl Keys<'_> {
         let mut bytes = Page::header(token);
         let record = Page::parse(id, expires_at_ms, &bytes).map(|page| page.encode(token));
         bytes.extend(record.unwrap_or_default());
-        self.set_string(KeyRef::new(TOKENS, &id.name()), &bytes, Deadline::At(expires_at_ms));
+        self.keys.set_string(KeyRef::new(TOKENS, &id.name()), &bytes, Deadline::At(expires_at_ms));
     }
 
     /// Calls `read` with a page and all its bytes, unless it has expired.
@@ -105,8 +111,8 @@ impl Keys<'_> {
         name: &[u8],
         read: impl FnOnce(Page<'_>, &[u8]) -> R,
     ) -> Option<R> {
-        let entry = self.entry(KeyRef::new(TOKENS, name)).ok()??;
-        let bytes = entry.string(self.now_ms).ok()??;
-        Some(read(Page::parse(id, entry.deadline_ms(self.now_ms)?, &bytes)?, &bytes))
+        let entry = self.keys.entry(KeyRef::new(TOKENS, name)).ok()??;
+        let bytes = entry.string(self.keys.now_ms).ok()??;
+        Some(read(Page::parse(id, entry.deadline_ms(self.keys.now_ms)?, &bytes)?, &bytes))
     }
 }

@@ -3,13 +3,12 @@
 use super::data_type::DataType;
 use crate::forms::{Entry, StringEncoding, with_data_type};
 use crate::key::KeyRef;
-use crate::scope::Keys;
-use crate::scope::Notice;
+use crate::scope::{Keys, Notice};
 use headcount_base::Replica;
+use headcount_base::derived_key::DISPLACED;
 use headcount_config::EventClasses;
-use headcount_crdt::MembersView;
 use headcount_crdt::{
-    Deadline, Field, Key, MemberDeadline, PlainPart, Score, StreamPart, Tombstones,
+    Deadline, Field, Key, MemberDeadline, MembersView, PlainPart, Score, StreamPart, Tombstones,
 };
 
 /// A visible value and its deadline.
@@ -35,14 +34,19 @@ pub enum Value {
     Members(Box<Key>),
 }
 
-impl Keys<'_> {
+/// Copies the visible values of keys, and writes such copies.
+pub struct Copies<'a, 'k> {
+    pub(super) keys: &'a mut Keys<'k>,
+}
+
+impl Copies<'_, '_> {
     /// Copies the visible value of a key; `None` if there is none.
     pub(crate) fn value_snapshot(&mut self, key: KeyRef<'_>) -> Option<ValueSnapshot> {
-        self.purge_expired(key);
-        let expires_at_ms = self.deadline(key).ok()??;
-        let encoding = self.string_encoding(key).ok()??;
-        let entry = self.entry_touched(key).ok()??;
-        let value = Value::of_entry(entry, self.keyspace.me(), self.now_ms)?;
+        self.keys.purge_expired(key);
+        let expires_at_ms = self.keys.deadline(key).ok()??;
+        let encoding = self.keys.string_encoding(key).ok()??;
+        let entry = self.keys.entry_touched(key).ok()??;
+        let value = Value::of_entry(entry, self.keys.keyspace.me(), self.keys.now_ms)?;
         Some(ValueSnapshot { value, expires_at_ms, encoding })
     }
 
@@ -71,12 +75,12 @@ impl Keys<'_> {
     }
 
     pub(super) fn rename_with(&mut self, from: KeyRef<'_>, to: KeyRef<'_>, notice: Notice) -> bool {
-        if self.needs_no_tombstones() {
-            return self.relocate(from, to, notice);
+        if self.keys.needs_no_tombstones() {
+            return self.keys.relocate(from, to, notice);
         }
         // Counts of other replicas must not move between keys, so peers get a new write and a
         // deletion.
-        self.copy_with(from, to, notice) && self.delete(from)
+        self.copy_with(from, to, notice) && self.keys.delete(from)
     }
 
     /// RESTORE: replaces a key by the value that `state` showed at `read_ms`, as new writes of this
@@ -92,7 +96,7 @@ impl Keys<'_> {
         self.put_or_delete(key, Value::of_state(key.name, state, read_ms), expires_at_ms)
     }
 
-    /// As [`Keys::put_visible`], for a value from a dump of Redis or Valkey.
+    /// As [`Copies::put_visible`], for a value from a dump of Redis or Valkey.
     pub fn put_value(&mut self, key: KeyRef<'_>, value: Value, expires_at_ms: Option<u64>) -> bool {
         self.put_or_delete(key, Some(value), expires_at_ms)
     }
@@ -103,8 +107,8 @@ impl Keys<'_> {
         value: Option<Value>,
         expires_at_ms: Option<u64>,
     ) -> bool {
-        let Some(value) = value.and_then(|value| value.without_expired(self.now_ms)) else {
-            self.delete(key);
+        let Some(value) = value.and_then(|value| value.without_expired(self.keys.now_ms)) else {
+            self.keys.delete(key);
             return false;
         };
         self.put(
@@ -120,50 +124,52 @@ impl Keys<'_> {
         match &value_snapshot.value {
             Value::Text(string) => {
                 let deadline = value_snapshot.expires_at_ms.map_or(Deadline::Clear, Deadline::At);
-                let was_there = self.exists(key).unwrap_or(false);
-                self.put_string(key, string, deadline, notice);
+                let was_there = self.keys.exists(key).unwrap_or(false);
+                self.keys.put_string(key, string, deadline, notice);
                 if was_there && notice.new_key {
-                    self.notify(EventClasses::NEW, "new", key);
+                    self.keys.notify(EventClasses::NEW, "new", key);
                 }
                 if value_snapshot.encoding != StringEncoding::Plain {
-                    self.set_encoding(key, value_snapshot.encoding);
+                    self.keys.set_encoding(key, value_snapshot.encoding);
                 }
             }
-            Value::List(elements) => self.put_list(key, notice, elements.iter().map(Vec::as_slice)),
-            Value::Set(members) => self.refill::<()>(key, notice, |set| {
+            Value::List(elements) => {
+                self.keys.put_list(key, notice, elements.iter().map(Vec::as_slice))
+            }
+            Value::Set(members) => self.keys.refill::<()>(key, notice, |set| {
                 for (name, at_ms) in members {
                     set.insert(name, MemberDeadline::Set(*at_ms));
                 }
             }),
-            Value::Hash(fields) => self.refill::<Field>(key, notice, |hash| {
+            Value::Hash(fields) => self.keys.refill::<Field>(key, notice, |hash| {
                 for (name, value, at_ms) in fields {
                     hash.set(name, value, MemberDeadline::Set(*at_ms));
                 }
             }),
-            Value::Sorted(members) => self.refill::<Score>(key, notice, |set| {
+            Value::Sorted(members) => self.keys.refill::<Score>(key, notice, |set| {
                 for (name, score, at_ms) in members {
                     set.write_until(name, *score, MemberDeadline::Set(*at_ms));
                 }
             }),
-            Value::Stream(parts) => self.refill::<StreamPart>(key, notice, |stream| {
+            Value::Stream(parts) => self.keys.refill::<StreamPart>(key, notice, |stream| {
                 parts.iter().for_each(|(name, body, at_ms)| stream.put_named(name, body, *at_ms));
             }),
-            Value::Members(state) => match state.kind(self.now_ms) {
+            Value::Members(state) => match state.kind(self.keys.now_ms) {
                 Some(kind) => {
                     _ = with_data_type!(kind, T => self.put_joined::<T>(key, state, notice))
                 }
-                None => _ = self.vacate(key),
+                None => _ = self.keys.vacate(key),
             },
         }
         if value_snapshot.expires_at_ms.is_some() && !matches!(value_snapshot.value, Value::Text(_))
         {
-            self.set_deadline(key, value_snapshot.expires_at_ms);
+            self.keys.set_deadline(key, value_snapshot.expires_at_ms);
         }
     }
 
     /// Replaces a key by the visible members of `state`, as if this node had just added them.
     fn put_joined<V: DataType>(&mut self, key: KeyRef<'_>, state: &Key, notice: Notice) {
-        self.refill::<V>(key, notice, |members| {
+        self.keys.refill::<V>(key, notice, |members| {
             let joined = V::joined(state, &members.write);
             for name in &joined.names() {
                 let deadline = MemberDeadline::Set(joined.deadline_ms(name).flatten());
@@ -171,6 +177,15 @@ impl Keys<'_> {
                 members.change(name, deadline, |all| all.merge(&value));
             }
         });
+    }
+
+    /// Renames a client's key that is in the way of a derived key. The scope holds both names.
+    pub(super) fn displace(&mut self, key: KeyRef<'_>) {
+        let name = [DISPLACED, key.name].concat();
+        // Some types cannot be renamed.
+        if !self.rename(key, KeyRef::new(key.db, &name)) {
+            self.keys.delete(key);
+        }
     }
 }
 

@@ -1,11 +1,9 @@
 //! Changes the replica id under which the node writes.
 
 use super::Baseline;
-use crate::forms::Entry;
-use crate::forms::{DIRTY, GROUPED, PARTLY_DIRTY, State};
+use crate::forms::{DIRTY, Entry, GROUPED, PARTLY_DIRTY, State};
 use crate::key::KeyRef;
-use crate::scope::Notice;
-use crate::scope::{Guards, Keys};
+use crate::scope::{Guards, Keys, Notice};
 use crate::table::{Garbage, Keyspace, db_of};
 use headcount_base::{Name, Replica};
 use headcount_crdt::Key;
@@ -17,6 +15,27 @@ pub struct Undrained {
     pub db: u16,
     pub name: Name,
     pub baseline: Baseline,
+}
+
+impl Undrained {
+    /// Takes the list of keys that changed since the last drain. The scope must hold all shards.
+    pub fn take_all(keys: &mut Keys<'_>) -> Vec<Undrained> {
+        let mut undrained = Vec::new();
+        for lock in keys.guards.locks().collect::<Vec<_>>() {
+            keys.shard_by_lock(lock).drain_dirty(|shard, dirty| {
+                let position = shard.dirty_position(dirty.hash);
+                let Some(entry) = position.and_then(|position| shard.at_mut(position)) else {
+                    return;
+                };
+                entry.flags.lower(DIRTY | GROUPED | PARTLY_DIRTY);
+                let (db, name) = (db_of(lock), entry.name.clone());
+                let mut baseline = Baseline { own: dirty.baseline, since: dirty.since };
+                entry.note_baselines(&mut baseline.own);
+                undrained.push(Undrained { db, name, baseline });
+            });
+        }
+        undrained
+    }
 }
 
 /// Converts the whole keyspace, with all shards locked: to another replica id, or for a log.
@@ -40,15 +59,15 @@ impl<'k> Converter<'k> {
         let no_multi_key = self.keyspace.locks.block_multi_key();
         let (mut scope, none_created) = self.hold_all(now_ms);
         for lock in scope.guards.locks().collect::<Vec<_>>() {
-            scope.write_sums(lock);
+            scope.history().write_sums(lock);
         }
-        scope.finish_flush();
+        scope.databases().finish_flush();
         self.keyspace.recording.note_all();
         let kept = keep(&mut scope);
-        scope.drop_all();
+        drop_all(&mut scope);
         self.keyspace.set_me(me);
         for (db, name, state) in &kept {
-            scope.issue(KeyRef::new(*db, name), state);
+            issue(&mut scope, KeyRef::new(*db, name), state);
         }
         // The scope is dropped last: it frees the old data after all locks are released.
         drop((none_created, no_multi_key));
@@ -101,57 +120,24 @@ impl<'k> Converter<'k> {
     }
 }
 
-impl Keys<'_> {
-    /// Takes the list of keys that changed since the last drain. The scope must hold all shards.
-    pub fn take_undrained(&mut self) -> Vec<Undrained> {
-        let mut undrained = Vec::new();
-        for lock in self.guards.locks().collect::<Vec<_>>() {
-            self.shard_by_lock(lock).drain_dirty(|shard, dirty| {
-                let position = shard.dirty_position(dirty.hash);
-                let Some(entry) = position.and_then(|position| shard.at_mut(position)) else {
-                    return;
-                };
-                entry.flags.lower(DIRTY | GROUPED | PARTLY_DIRTY);
-                let (db, name) = (db_of(lock), entry.name.clone());
-                let mut baseline = Baseline { own: dirty.baseline, since: dirty.since };
-                entry.note_baselines(&mut baseline.own);
-                undrained.push(Undrained { db, name, baseline });
-            });
-        }
-        undrained
+fn drop_all(keys: &mut Keys<'_>) {
+    for lock in keys.guards.locks().collect::<Vec<_>>() {
+        let shard = keys.shard_by_lock(lock).take_all();
+        keys.trash.push(Garbage::Shard(Box::new(shard)));
     }
+    keys.keyspace.all_databases().for_each(|(_, database)| database.digests.clear());
+    keys.keyspace.gc.clear_noted_keys();
+    keys.keyspace.grouped.lock().clear();
+    keys.keyspace.tokens().forget();
+}
 
-    /// The databases and names of all keys, including those that have only tombstones. The scope
-    /// must hold all shards.
-    pub fn all_names(&self) -> Vec<(u16, Name)> {
-        let mut names = Vec::new();
-        for lock in self.guards.locks().collect::<Vec<_>>() {
-            self.with_shard(lock, |shard| {
-                names.extend(shard.iter().map(|entry| (db_of(lock), entry.name.clone())));
-            });
-        }
-        names
-    }
-
-    fn drop_all(&mut self) {
-        for lock in self.guards.locks().collect::<Vec<_>>() {
-            let shard = self.shard_by_lock(lock).take_all();
-            self.trash.push(Garbage::Shard(Box::new(shard)));
-        }
-        self.keyspace.all_databases().for_each(|(_, database)| database.digests.clear());
-        self.keyspace.gc.clear_noted_keys();
-        self.keyspace.grouped.lock().clear();
-        self.keyspace.tokens().forget();
-    }
-
-    /// Inserts a state as a write that this node has to report to its peers.
-    fn issue(&mut self, key: KeyRef<'_>, state: &Key) {
-        let (keyspace, now_ms) = (self.keyspace, self.now_ms);
-        keyspace.observe(state.max_stamp());
-        let mut state = state.clone();
-        state.mark_all_unsent(keyspace.tombstones());
-        let mut entry = Entry::new(key.name, State::whole(Key::default()));
-        entry.set_key(state, keyspace.me(), now_ms);
-        self.insert(key, entry, Notice::ALL);
-    }
+/// Inserts a state as a write that this node has to report to its peers.
+fn issue(keys: &mut Keys<'_>, key: KeyRef<'_>, state: &Key) {
+    let (keyspace, now_ms) = (keys.keyspace, keys.now_ms);
+    keyspace.observe(state.max_stamp());
+    let mut state = state.clone();
+    state.mark_all_unsent(keyspace.tombstones());
+    let mut entry = Entry::new(key.name, State::whole(Key::default()));
+    entry.set_key(state, keyspace.me(), now_ms);
+    keys.insert(key, entry, Notice::ALL);
 }

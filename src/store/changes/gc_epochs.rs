@@ -3,8 +3,7 @@
 use super::collect::TombstoneCollector;
 use crate::forms::{Entry, HAS_TOMBSTONES, NEVER_EXPIRES};
 use crate::key::KeyRef;
-use crate::table::{Cause, Change};
-use crate::table::{EntrySummary, EpochEnd, ListedKey, db_of};
+use crate::table::{Cause, Change, EntrySummary, EpochEnd, ListedKey, db_of};
 use headcount_base::hash::hash_name;
 use headcount_base::{Name, Replica, Tag};
 use headcount_crdt::{DeadlineRegister, GcEpoch, Key};
@@ -22,7 +21,7 @@ pub struct EndedGcEpoch {
 }
 
 impl TombstoneCollector<'_> {
-    /// Ends the current GC epoch. A [`Keyspace::drain`] that follows the listing of its keys
+    /// Ends the current GC epoch. A drain that follows the listing of its keys
     /// reports all of their tombstones.
     pub fn end_gc_epoch(self, now_ms: u64) -> EndedGcEpoch {
         let (gc_epoch, keys, end) = self.keyspace.gc.end_epoch(now_ms);
@@ -66,8 +65,8 @@ impl TombstoneCollector<'_> {
         names.filter(|name| hash_name(name) == key.hash).cloned().collect()
     }
 
-    /// Records that the caller has discarded all lists. It has to finish [`TombstoneCollector::relist`]
-    /// before it ends the next GC epoch.
+    /// Records that the caller has discarded all lists. It has to finish
+    /// [`TombstoneCollector::relist`] before it ends the next GC epoch.
     pub fn discard_lists(self) {
         self.keyspace.gc.discard_list();
     }

@@ -1,7 +1,6 @@
 //! Reads large collections for peers, in steps between which clients can use their keys.
 
-use super::states::States;
-use super::states::without_stable;
+use super::states::{States, without_stable};
 use crate::forms::Entry;
 use crate::key::KeyRef;
 use headcount_base::{Name, Tag};

@@ -6,8 +6,9 @@
 use super::Readers;
 use crate::forms::{Entry, State, StringChange};
 use crate::key::KeyRef;
-use crate::table::{Cause, Change};
-use crate::table::{EntrySummary, Keyspace, Shard, load_entries, lock_number, shard_count};
+use crate::table::{
+    Cause, Change, EntrySummary, Keyspace, Shard, load_entries, lock_number, shard_count,
+};
 use headcount_base::{Replica, Stamp, Tag};
 use headcount_crdt::{DecodedState, KeyDelta, StringPatch};
 use std::sync::atomic::Ordering::Relaxed;

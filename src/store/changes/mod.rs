@@ -1,6 +1,6 @@
 //! The store's side of replication and persistence. `drain` takes out this node's changes, `merge`
 //! and `load` bring in those of peers and of the log, and `collect` drops the tombstones that
-//! nobody needs any more.
+//! nobody needs any more. `parts` has the accessors of all jobs but draining and merging.
 
 mod cancelling;
 mod change_replica_id;
@@ -24,20 +24,17 @@ mod restored_tokens;
 mod saving;
 mod states;
 
-pub use change_replica_id::Converter;
-pub use change_replica_id::Undrained;
-pub use collect::TombstoneCollector;
-pub use collect::{CollectionStep, ConfirmedGarbage, ExpiredKey};
+pub use change_replica_id::{Converter, Undrained};
+pub use collect::{CollectionStep, ConfirmedGarbage, ExpiredKey, TombstoneCollector};
 pub use contests::Contests;
 pub use drain::{Baseline, DrainExtent, DrainTarget, Drained};
 pub use folding::{FoldScan, Foldable};
 pub use garbage_meter::GarbageMeter;
 pub use gc_epochs::EndedGcEpoch;
 pub use large_collections::{CollectionId, Extent, LargeKey};
-pub use load::Loader;
-pub use load::{LoadPartition, LoadedState};
+pub use load::{LoadPartition, LoadedState, Loader};
 pub use merge::Readers;
 pub use old_names::{NameScan, OldNames};
-pub use restore::{BackupState, NotMerged};
+pub use restore::{BackupState, NotMerged, Restorer};
 pub use saving::Saver;
-pub use states::States;
+pub use states::{ScopeStates, States};

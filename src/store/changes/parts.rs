@@ -6,8 +6,10 @@ use super::change_replica_id::Converter;
 use super::collect::TombstoneCollector;
 use super::contests::Contests;
 use super::load::Loader;
+use super::restore::Restorer;
 use super::saving::Saver;
-use super::states::States;
+use super::states::{ScopeStates, States};
+use crate::scope::Keys;
 use crate::table::Keyspace;
 
 impl Keyspace {
@@ -51,5 +53,19 @@ impl Keyspace {
     #[inline(always)]
     pub fn converter(&self) -> Converter<'_> {
         Converter { keyspace: self }
+    }
+}
+
+impl<'k> Keys<'k> {
+    /// The states of keys, including their tombstones.
+    #[inline(always)]
+    pub fn states(&self) -> ScopeStates<'_, 'k> {
+        ScopeStates { keys: self }
+    }
+
+    /// The merge of states from a backup.
+    #[inline(always)]
+    pub fn restorer(&mut self) -> Restorer<'_, 'k> {
+        Restorer { keys: self }
     }
 }

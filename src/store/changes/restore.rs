@@ -1,7 +1,6 @@
 //! Merges a state from a backup, for RESTORE … MERGE.
 
-use crate::forms::Entry;
-use crate::forms::State;
+use crate::forms::{Entry, State};
 use crate::key::KeyRef;
 use crate::scope::Keys;
 use headcount_base::{Replica, Stamp};
@@ -39,7 +38,12 @@ pub enum NotMerged<E> {
     NotAdmitted(E),
 }
 
-impl Keys<'_> {
+/// Merges states from a backup into the keys of a scope.
+pub struct Restorer<'a, 'k> {
+    pub(super) keys: &'a mut Keys<'k>,
+}
+
+impl Restorer<'_, '_> {
     /// Merges a state into a key, except for expired incarnations. This node then sends the whole
     /// result to its peers, like a write of its own. `admits` decides whether the state may be
     /// merged into a shard whose tombstones were collected up to the given GC epoch; the rule is in
@@ -55,7 +59,7 @@ impl Keys<'_> {
         writers: &[Replica],
         admits: impl FnOnce(GcEpoch) -> Result<(), E>,
     ) -> Result<(), NotMerged<E>> {
-        let (keyspace, now_ms) = (self.keyspace, self.now_ms);
+        let (keyspace, now_ms) = (self.keys.keyspace, self.keys.now_ms);
         let BackupState { state: mut theirs, read_ms, received_there, received_here } = backup;
         if !keyspace.history.keeps_invisible_entries() {
             return Err(NotMerged::NoTombstones);
@@ -66,10 +70,10 @@ impl Keys<'_> {
         if theirs.incarnations().is_empty() {
             return Ok(());
         }
-        let mine = self.state(key).unwrap_or_default();
+        let mine = self.keys.states().whole(key).unwrap_or_default();
         let mut writers = writers.iter().copied().chain([keyspace.me()]);
         let ahead = writers.find(|writer| mine.is_behind_on(*writer, &theirs));
-        match (admits(self.shard_mut(key).collected), ahead) {
+        match (admits(self.keys.shard_mut(key).collected), ahead) {
             (Ok(()), None) => {
                 theirs.supersede_by(
                     &mine,
@@ -90,17 +94,17 @@ impl Keys<'_> {
 
     /// Merges a state that was admitted, and marks the whole key to be sent to peers.
     fn merge_marked(&mut self, key: KeyRef<'_>, theirs: &Key, supersede: FoldChange<'_>) {
-        let (keyspace, now_ms) = (self.keyspace, self.now_ms);
-        let is_new = self.shard_mut(key).find(key.hash, key.name).is_none();
+        let (keyspace, now_ms) = (self.keys.keyspace, self.keys.now_ms);
+        let is_new = self.keys.shard_mut(key).find(key.hash, key.name).is_none();
         if is_new {
             let entry = Entry::new(key.name, State::whole(Key::default()));
-            self.shard_mut(key).insert(key.hash, entry);
+            self.keys.shard_mut(key).insert(key.hash, entry);
         }
         keyspace.observe(theirs.max_stamp());
         keyspace.tokens().note_merged_repeats(key, theirs);
         keyspace.history.note_merged_backup(now_ms);
-        let stable = self.shard_mut(key).stable_deadlines_of(key.hash, keyspace.me());
-        self.change(key, |entry, write| {
+        let stable = self.keys.shard_mut(key).stable_deadlines_of(key.hash, keyspace.me());
+        self.keys.change(key, |entry, write| {
             let mut mine = entry.take_key(keyspace.me());
             mine.supersede_by(theirs, supersede, write.tombstones);
             entry.set_key(mine, keyspace.me(), now_ms);
@@ -109,7 +113,7 @@ impl Keys<'_> {
             whole.mark_all_unsent(write.tombstones);
             entry.set_key(whole, keyspace.me(), now_ms);
         });
-        self.shard_mut(key).retain_stable_deadlines(key, keyspace.me(), now_ms);
+        self.keys.shard_mut(key).retain_stable_deadlines(key, keyspace.me(), now_ms);
     }
 }
 

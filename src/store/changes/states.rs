@@ -4,8 +4,8 @@ use super::merge_key::is_stable;
 use crate::forms::Entry;
 use crate::key::KeyRef;
 use crate::scope::Keys;
-use crate::table::{Keyspace, Shard};
-use headcount_base::Replica;
+use crate::table::{Keyspace, Shard, db_of};
+use headcount_base::{Name, Replica};
 use headcount_crdt::Key;
 
 /// Number of members of a large collection that are read under one lock.
@@ -88,22 +88,40 @@ pub(super) fn without_stable(
     (!state.incarnations().is_empty()).then_some(state)
 }
 
-impl Keys<'_> {
+/// Reads the states of the keys that a scope holds.
+#[derive(Clone, Copy)]
+pub struct ScopeStates<'a, 'k> {
+    pub(super) keys: &'a Keys<'k>,
+}
+
+impl ScopeStates<'_, '_> {
     /// Returns the same as [`States::get`], for a key that the scope holds.
-    pub fn replicated_state(&self, key: KeyRef<'_>) -> Option<Key> {
-        let me = self.keyspace.me();
+    pub fn replicated(self, key: KeyRef<'_>) -> Option<Key> {
+        let me = self.keys.keyspace.me();
         let state_of = |entry: &Entry| entry.to_full_key(me);
-        self.with_shard(self.keyspace.lock_of(key), |shard| {
+        self.keys.with_shard(self.keys.keyspace.lock_of(key), |shard| {
             without_stable(shard, key, me, state_of)
         })
     }
 
     /// The whole state of a key, including causally stable incarnations, for COUNTER.INFO; `None`
     /// if the key has no state.
-    pub fn state(&self, key: KeyRef<'_>) -> Option<Key> {
-        let me = self.keyspace.me();
-        self.with_shard(self.keyspace.lock_of(key), |shard| {
+    pub fn whole(self, key: KeyRef<'_>) -> Option<Key> {
+        let me = self.keys.keyspace.me();
+        self.keys.with_shard(self.keys.keyspace.lock_of(key), |shard| {
             shard.find(key.hash, key.name).map(|entry| entry.to_full_key(me))
         })
+    }
+
+    /// The databases and names of all keys, including those that have only tombstones. The scope
+    /// must hold all shards.
+    pub fn all_names(self) -> Vec<(u16, Name)> {
+        let mut names = Vec::new();
+        for lock in self.keys.guards.locks().collect::<Vec<_>>() {
+            self.keys.with_shard(lock, |shard| {
+                names.extend(shard.iter().map(|entry| (db_of(lock), entry.name.clone())));
+            });
+        }
+        names
     }
 }

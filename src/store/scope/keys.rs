@@ -7,6 +7,7 @@
 
 use super::author::Author;
 use super::guards::{Guard, Guards};
+use super::watching::ScopeWatchers;
 use crate::forms::{AccessError, Entry, VISIBLE};
 use crate::key::KeyRef;
 use crate::locks::ScriptLockGuard;
@@ -260,6 +261,34 @@ impl<'k> Keys<'k> {
             None if self.guards.is_empty() => look(&self.keyspace.shard(lock).read()),
             None => look(&Shard::default()),
         }
+    }
+
+    /// Runs `look` without counting accesses or missing keys. OBJECT inspects a value, and must not
+    /// make it look recently used.
+    pub fn without_touching<R>(&mut self, look: impl FnOnce(&Keys<'_>) -> R) -> R {
+        let before = std::mem::replace(&mut self.author.no_touch, true);
+        let result = look(self);
+        self.author.no_touch = before;
+        self.missed.borrow_mut().clear();
+        result
+    }
+
+    /// Runs `look` so that it also sees expired keys that are not reclaimed yet. On a node with a
+    /// log or peers, expired keys stay invisible.
+    pub fn before_expiry<R>(&mut self, look: impl FnOnce(&mut Keys<'_>) -> R) -> R {
+        let now_ms = self.now_ms;
+        if !self.keyspace.history.keeps_invisible_entries() {
+            self.now_ms = 0;
+        }
+        let result = look(self);
+        self.now_ms = now_ms;
+        result
+    }
+
+    /// The clients that watch keys or wait for them.
+    #[inline(always)]
+    pub fn watchers(&mut self) -> ScopeWatchers<'_, 'k> {
+        ScopeWatchers { keys: self }
     }
 }
 

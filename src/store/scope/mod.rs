@@ -20,6 +20,7 @@ pub use keys::{Keys, Mode};
 pub use open::Scope;
 pub(crate) use outcome::{ChangeOutcome, Edited};
 pub(crate) use removal::LoggedRemovals;
+pub use watching::ScopeWatchers;
 pub(crate) use write::EntryWrite;
 pub(crate) use write_hooks::MemberHooks;
 pub(crate) use written::Written;

@@ -350,7 +350,7 @@ impl Keys<'_> {
     pub(crate) fn purge_opened_step(&mut self, key: KeyRef<'_>) -> bool {
         let (keyspace, now_ms) = (self.keyspace, self.now_ms);
         if keyspace.is_flushing() {
-            self.flush_early(key);
+            self.databases().flush_early(key);
         }
         let shard = self.shard_mut(key);
         let is_past =

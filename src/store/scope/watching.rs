@@ -7,7 +7,12 @@ use crate::watchers::{BlockedOperation, Requester, Waiter, Watch, WatchedKey, Wa
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-impl Keys<'_> {
+/// Registers and removes the clients that watch or wait for the keys of a scope.
+pub struct ScopeWatchers<'a, 'k> {
+    pub(super) keys: &'a mut Keys<'k>,
+}
+
+impl ScopeWatchers<'_, '_> {
     /// WATCH: from now on `watch` records whether the key has changed. Returns `None` if the client
     /// watches the key already.
     ///
@@ -18,10 +23,10 @@ impl Keys<'_> {
         key: KeyRef<'_>,
         watch: &Arc<Watch>,
     ) -> Result<Option<WatchedKey>, AccessError> {
-        if !self.is_exclusive(key) {
+        if !self.keys.is_exclusive(key) {
             return Err(AccessError::NeedsExclusive);
         }
-        let watched = self.shard_mut(key).watched.get_or_insert_default();
+        let watched = self.keys.shard_mut(key).watched.get_or_insert_default();
         let is_new = watched.add(key.hash, watch);
         Ok(is_new.then(|| WatchedKey::of(key)))
     }
@@ -30,7 +35,7 @@ impl Keys<'_> {
     pub fn unwatch(&mut self, keys: &[WatchedKey], watch: &Arc<Watch>) {
         for key in keys.iter().map(WatchedKey::key) {
             let watcher = Watcher::Watches(watch.clone());
-            self.shard_mut(key).remove_watcher(key.hash, &watcher);
+            self.keys.shard_mut(key).remove_watcher(key.hash, &watcher);
         }
     }
 
@@ -42,11 +47,11 @@ impl Keys<'_> {
         operation: BlockedOperation,
         requester: Requester,
     ) -> Arc<Waiter> {
-        let wakeups = self.keyspace.wakeups.clone();
+        let wakeups = self.keys.keyspace.wakeups.clone();
         let keys = names.map(|name| WatchedKey::of(KeyRef::new(db, name))).collect();
         let waiter = Arc::new(Waiter::new(wakeups, keys, operation, requester));
         for key in waiter.keys() {
-            self.shard_mut(key).watched.get_or_insert_default().wait(key.hash, &waiter);
+            self.keys.shard_mut(key).watched.get_or_insert_default().wait(key.hash, &waiter);
         }
         waiter
     }
@@ -54,7 +59,7 @@ impl Keys<'_> {
     /// Makes all clients that are blocked on a stream check again for entries to claim, without
     /// waiting for the time at which they expected one.
     pub fn recall_claimers(&mut self, key: KeyRef<'_>) {
-        let Some(watched) = &self.shard_mut(key).watched else { return };
+        let Some(watched) = &self.keys.shard_mut(key).watched else { return };
         let mut last = 0;
         while let Some(waiter) = watched.next_waiter(key, last) {
             waiter.claims_at(key).inspect(|at_ms| at_ms.store(0, Ordering::Relaxed));
@@ -64,7 +69,7 @@ impl Keys<'_> {
 
     /// Removes a client from those blocked on a key that the scope holds exclusively.
     pub fn stop_waiting(&mut self, key: KeyRef<'_>, waiter: &Waiter) {
-        self.shard_mut(key).remove_watcher(key.hash, &Watcher::Waits(waiter.number()));
+        self.keys.shard_mut(key).remove_watcher(key.hash, &Watcher::Waits(waiter.number()));
     }
 }
 
@@ -84,14 +89,14 @@ mod tests {
         let keyspace = Keyspace::new(1, Replica { node: 1, epoch: 1 }, ChangeHistory::None, 1);
         let (key, watch) = (KeyRef::new(0, b"k"), Arc::default());
         let mut keys = keyspace.open(key, Mode::Exclusive, 1);
-        let watched = keys.watch(key, &watch).expect("it is held").expect("it is new");
+        let watched = keys.watchers().watch(key, &watch).expect("it is held").expect("it is new");
         let requester = Requester {
             client: 1,
             protocol: Protocol::Resp2,
             request: Words::new([].into_iter()),
             pop_ticket: None,
         };
-        let waiter = keys.wait(
+        let waiter = keys.watchers().wait(
             0,
             [key.name].into_iter(),
             BlockedOperation::Pop { end: End::Left },

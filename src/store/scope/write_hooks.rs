@@ -4,8 +4,7 @@ use super::author::{Author, Notice};
 use super::keys::Keys;
 use crate::forms::Entry;
 use crate::key::KeyRef;
-use crate::table::RemovalMarker;
-use crate::table::{Keyspace, NotedKey, Recording};
+use crate::table::{Keyspace, NotedKey, Recording, RemovalMarker};
 use headcount_crdt::Kind;
 
 /// What has to be remembered from before a write, until [`WriteHooks::finish`]: the key if the
@@ -101,7 +100,8 @@ impl Keys<'_> {
     pub(super) fn before_deletion(&mut self, key: KeyRef<'_>) {
         if key.name.starts_with(b"hc:") {
             // Earlier increments must not outlast a history that is deleted or replaced.
-            self.write_sums(self.keyspace.lock_of(key));
+            let lock = self.keyspace.lock_of(key);
+            self.history().write_sums(lock);
         }
         if let Some(marker) = RemovalMarker::of(self.keyspace, &key)
             && !self.needs_no_tombstones()

@@ -29,8 +29,8 @@ impl Archiving {
         }
     }
 
-    /// Passes up to `max` waiting tombstones to `write`, each with its node. Returns whether any are
-    /// left.
+    /// Passes up to `max` waiting tombstones to `write`, each with its node. Returns whether any
+    /// are left.
     pub(crate) fn write_some(&self, max: usize, mut write: impl FnMut(u32, Vec<u8>)) -> bool {
         let mut waiting = self.waiting.lock();
         std::iter::from_fn(|| waiting.pop()).take(max).for_each(|(node, it)| write(node, it));

@@ -25,8 +25,8 @@ pub(crate) struct EvictionState {
 }
 
 impl EvictionState {
-    /// Locks the pool. It is cleared if the policy has changed, since ranks of different policies do
-    /// not compare.
+    /// Locks the pool. It is cleared if the policy has changed, since ranks of different policies
+    /// do not compare.
     pub(crate) fn pool(&self, policy: MaxmemoryPolicy) -> MutexGuard<'_, Pool> {
         let mut pool = self.pool.lock();
         if pool.policy.replace(policy) != Some(policy) {

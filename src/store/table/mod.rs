@@ -54,17 +54,17 @@ pub(crate) use gc_state::EpochEnd;
 pub use history::{ChangeHistory, MERGING_MS};
 pub use keyspace::Keyspace;
 pub(crate) use keyspace::{db_of, lock_number};
+use large_replies::LargeReplies;
 pub use large_replies::RECORD_HEAD_BYTES;
 pub(crate) use large_replies::{is_large_record, is_record_field};
 pub use listed_keys::{CHUNK_KEYS, ListedKey};
 pub(crate) use mark::Dirty;
 pub use memory_use::MemoryUse;
-pub use once::Tokens;
 pub(crate) use once::{
     Count, Digest, Fact, PAGE_BYTES, Page, PageId, PagedCount, PagedToken, Part, Run, digest_of,
     user_id,
 };
-pub use once::{Increment, TokenRecord, TokenState, TokenUsage};
+pub use once::{Increment, TokenRecord, TokenState, TokenUsage, Tokens};
 pub use pending_sums::MINUTE_MS;
 pub(crate) use pending_sums::{GAUGE, Level, PendingSum};
 pub(crate) use popped::{MARKS_MS, RemovalMark, RemovalMarker, mark_fingerprints};
@@ -80,8 +80,7 @@ pub(crate) use roster::{BeforeMerge, Roster};
 pub(crate) use shard::{EntrySummary, Shard, ShardUse, load_shard};
 pub use shard_count::use_few_shards;
 pub(crate) use shard_count::{SHARDS_MAX, shard_count};
-pub use slots::Digests;
-pub use slots::SlotSet;
+pub use slots::{Digests, SlotSet};
 pub(crate) use stats::RemovalCounts;
 pub(crate) use trim_marks::{TrimMarks, TrimTimes};
 pub use watched::Watchers;

@@ -179,7 +179,7 @@ fn read_all(
 
 fn value(copy: &LocalClient, db: u64, name: &[u8]) -> Option<(Value, Option<u64>)> {
     let key = KeyRef::new(u16::try_from(db).ok()?, name);
-    copy.open(key).value(key)
+    copy.open(key).copies().value(key)
 }
 
 /// Returns the deadline of a key, or `None` if there is no such key.

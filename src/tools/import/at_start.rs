@@ -256,7 +256,7 @@ fn has_loaded(node: &Node) -> bool {
 fn empty(node: &Node) {
     let databases = (0..node.keyspace.databases()).chain([FUNCTIONS]);
     for db in databases.filter(|db| node.keyspace.is_in_use(*db)) {
-        node.keyspace.open(Scope::All(&[db]), Mode::Exclusive, unix_ms()).flush(db);
+        node.keyspace.open(Scope::All(&[db]), Mode::Exclusive, unix_ms()).databases().flush(db);
     }
 }
 

@@ -84,7 +84,7 @@ fn copy_key(
         }
     }
     if matches!(kind, Kind::String | Kind::Stream)
-        && let Some((value, _)) = keys.value(of)
+        && let Some((value, _)) = keys.copies().value(of)
     {
         value.rdb_elements().try_for_each(write)?;
     }

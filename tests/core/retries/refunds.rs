@@ -14,7 +14,7 @@ fn a_count_that_was_taken_before_its_token_came_is_refunded() {
             if let Counted::String | Counted::Fraction = counted {
                 keys.take_string(key(), None);
             } else {
-                keys.note_taken_fields(key(), [&b"m"[..]; 2].into_iter());
+                keys.tokens().note_taken_fields(key(), [&b"m"[..]; 2].into_iter());
                 keys.edit_hash(key(), Missing::Skip, |hash| hash.remove(b"m")).expect("a hash");
             }
             value

@@ -193,15 +193,17 @@ impl Command {
                 open(&[*place]).replace_set(key(*place), members.chunks(1));
             }
             Command::Copy(from, to) => {
-                open(&[*from, *to]).copy(key(*from), key(*to));
+                open(&[*from, *to]).copies().copy(key(*from), key(*to));
             }
             Command::Rename(from, to) if from != to => {
-                open(&[*from, *to]).rename(key(*from), key(*to));
+                open(&[*from, *to]).copies().rename(key(*from), key(*to));
             }
             Command::Flush(db) => {
-                keyspace.open(Scope::All(&[]), Mode::Exclusive, now_ms).flush(*db)
+                keyspace.open(Scope::All(&[]), Mode::Exclusive, now_ms).databases().flush(*db)
             }
-            Command::Swap => keyspace.open(Scope::All(&[0, 1]), Mode::Exclusive, now_ms).swap(0, 1),
+            Command::Swap => {
+                keyspace.open(Scope::All(&[0, 1]), Mode::Exclusive, now_ms).databases().swap(0, 1)
+            }
             _ => {}
         }
     }

@@ -131,8 +131,9 @@ impl Mesh {
 
     pub fn check_equal(&self) -> Result<(), TestCaseError> {
         let [first, others @ ..] = &self.nodes;
-        let digest =
-            |node: &Keyspace| node.open(Scope::All(&[]), Mode::Shared, self.now_ms).digest();
+        let digest = |node: &Keyspace| {
+            node.open(Scope::All(&[]), Mode::Shared, self.now_ms).digester().digest()
+        };
         for node in others {
             prop_assert_eq!(digest(first), digest(node), "what users see");
             for db in 0..DATABASES {
@@ -170,8 +171,8 @@ impl Mesh {
         let whole = node.open(Scope::All(&[]), Mode::Shared, self.now_ms);
         for db in 0..DATABASES {
             let mut there = 0;
-            whole.for_each_name(db, &mut |_| there += 1);
-            prop_assert_eq!(whole.len(db), there);
+            whole.listing().for_each_name(db, &mut |_| there += 1);
+            prop_assert_eq!(whole.listing().len(db), there);
         }
         Ok(())
     }
@@ -181,7 +182,7 @@ impl Mesh {
 /// result is that of merging whole keys. Returns false if the state has a causal gap.
 fn merge(node: &Keyspace, key: KeyRef<'_>, theirs: &Key, now_ms: u64) -> bool {
     node.purge_in_steps(key, now_ms);
-    let held = || node.open(Scope::All(&[key.db]), Mode::Shared, now_ms).state(key);
+    let held = || node.open(Scope::All(&[key.db]), Mode::Shared, now_ms).states().whole(key);
     let mut expected = held().unwrap_or_default();
     let has_stable = node.states().get(key.db, key.name).unwrap_or_default() != expected;
     let before = expected.fingerprint(key.name, now_ms);

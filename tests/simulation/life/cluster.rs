@@ -148,7 +148,10 @@ impl SimulatedCluster {
     }
 
     pub fn tombstones_waiting(&mut self, node: usize) -> usize {
-        self.machines[node].awake().expect("a running node").run(|_, it| it.tombstones_waiting())
+        self.machines[node]
+            .awake()
+            .expect("a running node")
+            .run(|_, it| it.collector().tombstones_waiting())
     }
 
     /// The memory of a node that counts towards `maxmemory`.

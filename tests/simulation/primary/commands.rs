@@ -29,7 +29,7 @@ pub fn execute_with_ticket(
 ) -> Result<Reply, AccessError> {
     let key = KeyRef::new(0, name.as_bytes());
     let mut keys = keyspace.open(key, Mode::Exclusive, now_ms);
-    let mut claimant = keys.claimant(key);
+    let mut claimant = keys.claims().claimant(key);
     claimant.ticket = pop_ticket;
     let old = keys.string(key).ok().flatten().map(|value| number(&value));
     let mut set = |value: u64, deadline| {

@@ -226,7 +226,8 @@ fn history(
     of: Aggregation,
     resolution: Resolution,
 ) -> Vec<(u64, i64)> {
-    let history = open(world, node, key(name)).history(key(name), &RecordingRules::default());
+    let history =
+        open(world, node, key(name)).history().read(key(name), &RecordingRules::default());
     let history = history.expect("it is held");
     let buckets = history.series(of).at(resolution).iter();
     buckets

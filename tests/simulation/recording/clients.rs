@@ -90,7 +90,7 @@ impl Clients {
         {
             let by = self.random.pick(&[1, 1, 5, -2]);
             let value = keys.add(key(COUNTER), by).expect("a counter");
-            keys.record_count(key(COUNTER), by, value);
+            keys.history().record_count(key(COUNTER), by, value);
             *self.sums.entry(keys.now_ms() / MINUTE_MS * MINUTE_MS).or_default() += by;
         }
         if self.random.chance(30)

@@ -87,7 +87,10 @@ impl Run<'_> {
             let by = self.random.pick(&[1, 5, 9, -2]);
             let keyspace = &self.world.nodes[node].process.as_ref().expect("it runs").keyspace;
             open(&self.world, node, key(COUNTER)).add(key(COUNTER), by).expect("a counter");
-            keyspace.open(key(COUNTER), Mode::Exclusive, at_ms).record_increment(key(COUNTER), by);
+            keyspace
+                .open(key(COUNTER), Mode::Exclusive, at_ms)
+                .history()
+                .record_increment(key(COUNTER), by);
             self.ledger.push((at_ms, by));
         }
     }
@@ -125,7 +128,8 @@ impl Run<'_> {
 
     fn has_ledger(&self, node: NodeIndex) -> Result<(), String> {
         let mut keys = open(&self.world, node, key(COUNTER));
-        let history = keys.history(key(COUNTER), &self.config.recording).expect("it is held");
+        let history =
+            keys.history().read(key(COUNTER), &self.config.recording).expect("it is held");
         for (resolution, offset_ms) in [(Resolution::Hour, 0), (Resolution::Day, INDIA_MS)] {
             let mut expected = BTreeMap::<u64, Decimal>::new();
             for (at_ms, by) in &self.ledger {

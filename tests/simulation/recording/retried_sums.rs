@@ -142,15 +142,15 @@ impl Run<'_> {
         let token = token.as_ref().map(String::as_bytes);
         let held: Vec<_> = token.into_iter().flat_map(once_tokens::to_lock).chain([key]).collect();
         let mut keys = keyspace.open(Scope::Keys(&held), Mode::Exclusive, now_ms.get());
-        if token.is_some_and(|it| !keys.find_token(it).is_empty()) {
+        if token.is_some_and(|it| !keys.tokens().find(it).is_empty()) {
             return false;
         }
         keys.add(key, by).expect("a counter");
-        keys.record_increment(key, by);
+        keys.history().record_increment(key, by);
         if let Some(token) = token {
             let expires_at_ms = now_ms + NEVER_REACHED_MS;
             let record = TokenRecord::new(b"", 0, Protocol::Resp2, Vec::new());
-            keys.add_token(
+            keys.tokens().add(
                 token,
                 record,
                 Some(Counted::new(key, Increment::String(by))),

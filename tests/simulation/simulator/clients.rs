@@ -176,9 +176,9 @@ impl Client<'_> {
             Command::Flush { .. } | Command::FlushAll | Command::Swap => {
                 let mut keys = self.keyspace.open(Scope::All(&[0, 1]), Mode::Exclusive, now_ms);
                 match *command {
-                    Command::Flush { db } => keys.flush(db),
-                    Command::Swap => keys.swap(0, 1),
-                    _ => (0..self.keyspace.databases()).for_each(|db| keys.flush(db)),
+                    Command::Flush { db } => keys.databases().flush(db),
+                    Command::Swap => keys.databases().swap(0, 1),
+                    _ => (0..self.keyspace.databases()).for_each(|db| keys.databases().flush(db)),
                 }
                 Ok(())
             }
@@ -297,8 +297,8 @@ impl Client<'_> {
 fn execute_on(keys: &mut Keys<'_>, command: &Command, intents: &Intents) -> Result<(), String> {
     let mut done = true;
     match *command {
-        Command::Copy { from, to } => done = keys.copy(key_of(from), key_of(to)),
-        Command::Rename { from, to } => done = keys.rename(key_of(from), key_of(to)),
+        Command::Copy { from, to } => done = keys.copies().copy(key_of(from), key_of(to)),
+        Command::Rename { from, to } => done = keys.copies().rename(key_of(from), key_of(to)),
         Command::Store { key_id, members } => {
             let names: Vec<[u8; 1]> = members_of(members).map(|member| [member]).collect();
             keys.replace_set(key_of(key_id), names.iter().map(|name| &name[..]));

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 /// The node's state of a key.
 pub fn state(keyspace: &Keyspace, key_id: KeyId, now_ms: u64) -> Key {
     let key = key_of(key_id);
-    keyspace.open(key, Mode::Exclusive, now_ms).state(key).unwrap_or_default()
+    keyspace.open(key, Mode::Exclusive, now_ms).states().whole(key).unwrap_or_default()
 }
 
 /// Reads the value of a key that clients of the node see.

@@ -181,7 +181,7 @@ impl World<'_> {
         let wall_ms = self.now(index).wall_ms;
         let process = self.nodes[index].process.as_ref();
         process.map_or_else(Digest::default, |process| {
-            process.keyspace.open(Scope::All(&[]), Mode::Shared, wall_ms.get()).digest()
+            process.keyspace.open(Scope::All(&[]), Mode::Shared, wall_ms.get()).digester().digest()
         })
     }
 

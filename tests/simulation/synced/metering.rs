@@ -171,11 +171,12 @@ impl Run<'_> {
         let keyspace = &self.world.nodes[node].process.as_ref().expect("it runs").keyspace;
         let mut keys =
             keyspace.open(&held[..], Mode::Exclusive, self.world.now(node).wall_ms.get());
-        if keys.find_token(token).is_empty() {
+        if keys.tokens().find(token).is_empty() {
             keys.edit_hash(key, Missing::Create, |hash| hash.add(field, units)).expect("a hash");
             let count = Counted::new(key, Increment::Field(Name::from_slice(field), units));
             let record = TokenRecord::new(b"", 0, Protocol::Resp2, Vec::new());
-            keys.add_token(token, record, Some(count), keys.now_ms() + NEVER_REACHED_MS);
+            let expires_at_ms = keys.now_ms() + NEVER_REACHED_MS;
+            keys.tokens().add(token, record, Some(count), expires_at_ms);
             self.executions += 1;
         }
     }

@@ -31,7 +31,8 @@ pub fn is_usable_or_refused(bytes: &[u8]) {
     for history in [ChangeHistory::Replicated, ChangeHistory::None] {
         let keyspace = Keyspace::new(1, me, history, NOW_MS);
         let mut keys = keyspace.open(key, Mode::Exclusive, NOW_MS);
-        let is_there = keys.put_visible(key, payload.state.clone(), payload.read_ms.get(), None);
+        let is_there =
+            keys.copies().put_visible(key, payload.state.clone(), payload.read_ms.get(), None);
         assert_eq!(keys.exists(key), Ok(is_there));
     }
     // The server refuses states with stamps so far in the future, because its hybrid logical clock
@@ -42,7 +43,7 @@ pub fn is_usable_or_refused(bytes: &[u8]) {
     let keyspace = Keyspace::new(1, me, ChangeHistory::Replicated, NOW_MS);
     let merge = || {
         let mut keys = keyspace.open(key, Mode::Exclusive, NOW_MS);
-        let merged = keys.merge(
+        let merged = keys.restorer().merge(
             key,
             BackupState::new(payload.state.clone(), payload.read_ms.get()),
             &[],

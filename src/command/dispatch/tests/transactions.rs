@@ -160,7 +160,8 @@ fn what_expires_while_it_is_watched_has_changed() {
             let watch = connected.session.client.watch();
             let mut keys = keyspace.open(key, Mode::Exclusive, NOW_MS - 3);
             keys.set_string(key, b"1", ends(NOW_MS - 1));
-            let watched = keys.watch(key, &watch).expect("held").expect("not watched yet");
+            let watched =
+                keys.watchers().watch(key, &watch).expect("held").expect("not watched yet");
             drop(keys);
             if reclaimed {
                 keyspace.expirer().expire(NOW_MS, 100);

@@ -23,20 +23,22 @@ pub(super) struct Counting<'a> {
 
 impl<'a> Counting<'a> {
     pub(super) fn begin(
-        keys: &Keys<'_>,
+        keys: &mut Keys<'_>,
         db: u16,
         name: &'a str,
         request: Args<'a>,
     ) -> Counting<'a> {
         let key = KeyRef::new(db, request.get(1).unwrap_or_default());
-        let fraction = float_field(name, request).and_then(|field| keys.own_fraction(key, field));
+        let fraction =
+            float_field(name, request).and_then(|field| keys.tokens().own_fraction(key, field));
         Counting { name, request, key, fraction }
     }
 
     /// Returns what was counted, once the command has given this reply.
-    pub(super) fn finish(self, call: &Call<'_, '_>, reply: &[u8]) -> Option<Counted<'a>> {
+    pub(super) fn finish(self, call: &mut Call<'_, '_>, reply: &[u8]) -> Option<Counted<'a>> {
         let Counting { name, request, key, fraction } = self;
-        let fraction = || call.keys.fraction_since(key, float_field(name, request)?, fraction);
+        let fraction =
+            || call.keys.tokens().fraction_since(key, float_field(name, request)?, fraction);
         let amount = amount_of(name, request, reply).or_else(fraction)?;
         let recorded = is_recorded(call, key).then(|| match amount {
             Increment::Score(_, by) => score_fraction(by),

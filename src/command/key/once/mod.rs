@@ -59,7 +59,7 @@ fn once(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let token = UserToken::new(&args[1], &account)?;
     if let Some(known) = token.find(call.keys, hash)? {
         call.reply.written(&transcode::transcode(&known.reply, known.protocol, protocol));
-        call.keys.repeat_token(&args[1]);
+        call.keys.tokens().repeat(&args[1]);
         return Ok(());
     }
     let (config, now_ms) = (call.node.config(), call.now_ms());
@@ -77,12 +77,12 @@ fn once(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     call.reply.written(&reply);
     if reply.len() <= PAGED_REPLY_BYTES_MAX && call.node.keyspace.tokens().has_pages() {
         let record = TokenRecord::new(user, hash, protocol, reply);
-        call.keys.add_token(&args[1], record, counted, expires_at_ms);
+        call.keys.tokens().add(&args[1], record, counted, expires_at_ms);
     } else {
         let record = Record { protocol, request: hash, reply: &reply };
         token.store(call.keys, &record.to_bytes(), expires_at_ms)?;
         if let Some(counted) = counted {
-            call.keys.note_count(&args[1], user, counted, expires_at_ms);
+            call.keys.tokens().note_count(&args[1], user, counted, expires_at_ms);
         }
     }
     call.node.tokens.note(&account.name, now_ms, expires_at_ms);

@@ -39,7 +39,7 @@ impl<'a> UserToken<'a> {
         keys: &mut Keys<'_>,
         hash: u64,
     ) -> Result<Option<TokenRecord>, CommandError> {
-        let (paged, user) = (keys.find_token(self.token), self.user.unwrap_or_default());
+        let (paged, user) = (keys.tokens().find(self.token), self.user.unwrap_or_default());
         if let Some(known) = paged.iter().find(|record| record.is_of_request(hash)) {
             return Ok(Some(known.clone()));
         }

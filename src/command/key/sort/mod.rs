@@ -100,7 +100,7 @@ fn check_slots(call: &Call<'_, '_>, options: &SortOptions<'_>) -> Result<(), Com
 fn run(call: &mut Call<'_, '_>, options: &SortOptions<'_>) -> Result<(), CommandError> {
     if sort_options::has_patterns(call.args) {
         // A flush deletes a key early only if a command names it.
-        call.keys.finish_flush();
+        call.keys.databases().finish_flush();
     }
     permit(call, options)?;
     check_slots(call, options)?;

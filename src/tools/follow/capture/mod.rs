@@ -135,7 +135,7 @@ impl ChangeCapture<'_, '_> {
         let mut before = KeyBefore { kind, expires_at_ms, ..KeyBefore::default() };
         match request.footprint {
             Footprint::Any | Footprint::Count => {
-                before.value = keys.value(key).map(|(value, _)| value)
+                before.value = keys.copies().value(key).map(|(value, _)| value)
             }
             Footprint::CountMember(at) => {
                 before.counted = member_value(&keys, key, &request.args[*at])
@@ -291,7 +291,7 @@ impl ChangedKey<'_, '_> {
                 }
             }
             Footprint::Any | Footprint::Count => {
-                if let Some((value, _)) = self.keys.value(self.key) {
+                if let Some((value, _)) = self.keys.copies().value(self.key) {
                     let before = before.value.as_ref().filter(|_| before.kind == Some(self.kind));
                     writes.difference(self.of, before, &value);
                 }

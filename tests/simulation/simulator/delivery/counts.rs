@@ -35,7 +35,7 @@ impl Deliveries {
         let (name, keys) = (TOKENS[token as usize], &mut *turn.keys);
         let record = once_tokens::shared(name.as_bytes());
         let runs = self.counts.entry(token).or_default();
-        let is_paged = !keys.find_token(name.as_bytes()).is_empty();
+        let is_paged = !keys.tokens().find(name.as_bytes()).is_empty();
         if runs.len() == RUNS_MAX || is_paged || keys.string(record).map_err(text)?.is_some() {
             return Ok(false);
         }
@@ -55,10 +55,20 @@ impl Deliveries {
         let amount = amount.map_err(text)?;
         if token < KEYED_TOKENS {
             keys.set_string(record, b"reply", Deadline::At(expires_at_ms));
-            keys.note_count(name.as_bytes(), b"", Counted::new(key, amount), expires_at_ms);
+            keys.tokens().note_count(
+                name.as_bytes(),
+                b"",
+                Counted::new(key, amount),
+                expires_at_ms,
+            );
         } else {
             let record = TokenRecord::new(b"", 0, Protocol::Resp2, b"reply".to_vec());
-            keys.add_token(name.as_bytes(), record, Some(Counted::new(key, amount)), expires_at_ms);
+            keys.tokens().add(
+                name.as_bytes(),
+                record,
+                Some(Counted::new(key, amount)),
+                expires_at_ms,
+            );
         }
         runs.push(turn.id);
         Ok(true)

@@ -52,8 +52,8 @@ fn copy(task: &mut Task<'_, '_>) -> Acted {
     let before = visible::value_in(task.keys, task.key);
     let is_renamed = task.random.chance(400);
     let done = match is_renamed {
-        true => task.keys.rename(task.key, task.copies),
-        false => task.keys.copy(task.key, task.copies),
+        true => task.keys.copies().rename(task.key, task.copies),
+        false => task.keys.copies().copy(task.key, task.copies),
     };
     let after = visible::value_in(task.keys, task.copies);
     if !done || before != after {
