@@ -45,10 +45,8 @@ proptest! {
         let mut churn = churn.into_iter();
         let (mut cursor, mut returned) = (0, Vec::new());
         loop {
-            let page = keyspace
-                .open(Scope::Scan, Mode::Shared, START_MS)
-                .listing()
-                .scan(0, cursor, count, &mut |_, _| true);
+            let open = || keyspace.open(Scope::Scan, Mode::Shared, START_MS);
+            let page = open().listing().scan(0, cursor, count, &mut |_, _| true);
             prop_assert!(page.cursor < 1 << 53, "a client may hold cursors as doubles");
             returned.extend(page.names.into_iter().filter(|name| name.starts_with(b"stay")));
             cursor = page.cursor;
@@ -424,11 +422,8 @@ fn heartbeats_do_not_pile_up() {
         }
     }
     assert!(sizes.iter().all(|size| *size < 8_192), "{sizes:?}");
-    assert!(
-        keyspace.expirer().expiry_tree_bytes() < 8_192,
-        "{}",
-        keyspace.expirer().expiry_tree_bytes()
-    );
+    let tree_bytes = keyspace.expirer().expiry_tree_bytes();
+    assert!(tree_bytes < 8_192, "{tree_bytes}");
 }
 
 #[test]
