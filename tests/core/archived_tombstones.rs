@@ -119,7 +119,7 @@ impl Group {
     fn archives(&self) -> Vec<Vec<u8>> {
         let keys =
             self.mesh.nodes[0].keyspace.open(Scope::Scan, Mode::Shared, at(self.ms).wall_ms.get());
-        keys.scan(TOKENS, 0, 100_000, &mut |_, _| true).names
+        keys.listing().scan(TOKENS, 0, 100_000, &mut |_, _| true).names
     }
 }
 
@@ -272,7 +272,7 @@ fn the_deadlines_in_an_archive_have_no_stamps() {
     let group = Group::with_archive();
     let keyspace = &group.mesh.nodes[0].keyspace;
     assert!(keyspace.stamps_deadlines());
-    let state = keyspace.state(TOKENS, &group.archives()[0]).expect("an archive");
+    let state = keyspace.states().get(TOKENS, &group.archives()[0]).expect("an archive");
     let set = state.sets(at(group.ms).wall_ms.get()).next().expect("a set");
     let stamps: Vec<_> = set.additions().map(|(.., expiry)| expiry.set_at).collect();
     assert_eq!(stamps, [Stamp::NEVER]);

@@ -82,7 +82,7 @@ impl Counted {
     fn add(self, keys: &mut Keys<'_>, by: i64) -> Increment {
         let name = Name::from_slice(b"m");
         let field = matches!(self, Counted::FieldFraction).then_some(&*name);
-        let (before, sum) = (keys.own_fraction(key(), field), self.read(keys) + by);
+        let (before, sum) = (keys.tokens().own_fraction(key(), field), self.read(keys) + by);
         let fraction = (sum as f64 * UNIT).to_string();
         match self {
             Counted::String => keys.add(key(), by).map(|_| Some(Increment::String(by))),
@@ -98,7 +98,7 @@ impl Counted {
                 .map(|_| None),
         }
         .expect("a count")
-        .unwrap_or_else(|| keys.fraction_since(key(), field, before).expect("a fraction"))
+        .unwrap_or_else(|| keys.tokens().fraction_since(key(), field, before).expect("a fraction"))
     }
 
     fn read(self, keys: &Keys<'_>) -> i64 {
@@ -143,7 +143,7 @@ impl World {
         let (mut keys, expires_at_ms) = (self.open(node), self.mesh.now_ms + RETENTION_MS);
         let name = token.map(usize::to_le_bytes);
         let is_known = |name: [u8; size_of::<usize>()]| {
-            !keys.find_token(&name).is_empty()
+            !keys.tokens().find(&name).is_empty()
                 || keys.exists(once_tokens::shared(&name)) == Ok(true)
         };
         if name.is_some_and(is_known) {
@@ -153,7 +153,7 @@ impl World {
         match name {
             Some(name) if self.has_pages => {
                 let record = TokenRecord::new(b"", 0, Protocol::Resp2, Vec::new());
-                keys.add_token(
+                keys.tokens().add(
                     &name,
                     record,
                     Some(headcount_store::Counted::new(key(), amount)),
@@ -162,7 +162,7 @@ impl World {
             }
             Some(name) => {
                 keys.set_string(once_tokens::shared(&name), b"", Deadline::At(expires_at_ms));
-                keys.note_count(
+                keys.tokens().note_count(
                     &name,
                     b"",
                     headcount_store::Counted::new(key(), amount),
@@ -179,13 +179,17 @@ impl World {
     /// Merges keys in the order in which a frame or a round does.
     fn pull(theirs: &Keyspace, mine: &Keyspace, has_counter: bool, now_ms: u64) {
         let tokens = theirs.open(Scope::Scan, Mode::Shared, now_ms);
-        let names = tokens.scan(TOKENS, 0, 100_000, &mut |_, _| true).names;
+        let names = tokens.listing().scan(TOKENS, 0, 100_000, &mut |_, _| true).names;
         drop(tokens);
         let merge = |db, name: &[u8]| {
-            theirs.state(db, name).iter().for_each(|it| _ = mine.merge_delta(db, name, it, now_ms));
+            theirs
+                .states()
+                .get(db, name)
+                .iter()
+                .for_each(|it| _ = mine.merge_delta(db, name, it, now_ms));
         };
         names.iter().for_each(|name| merge(TOKENS, name));
-        mine.find_repeats(now_ms);
+        mine.retries().find_repeats(now_ms);
         if has_counter {
             merge(0, key().name);
         }
@@ -227,8 +231,8 @@ impl World {
     /// Does what the engine does after a frame.
     fn finish_merges(&self) {
         for node in &self.mesh.nodes {
-            node.cancel_repeats(self.mesh.now_ms);
-            node.record_repeats(self.mesh.now_ms);
+            node.retries().cancel_repeats(self.mesh.now_ms);
+            node.retries().record_repeats(self.mesh.now_ms);
         }
     }
 
@@ -331,7 +335,7 @@ fn the_cost_of_a_repeated_command_does_not_grow_with_earlier_ones() {
                 world.mesh.drain(1);
                 let before_ns = cpu_ns();
                 world.mesh.deliver(1, 0, usize::MAX);
-                world.mesh.nodes[0].cancel_repeats(world.mesh.now_ms);
+                world.mesh.nodes[0].retries().cancel_repeats(world.mesh.now_ms);
                 cpu_ns() - before_ns
             });
             costs.min().expect("a round")
@@ -388,7 +392,7 @@ fn any_number_of_duplicate_increments_takes_one_cell() {
     }
     world.spread();
     assert_eq!([0, 1, 2].map(|node| world.value(node)), [600; NODES]);
-    let state = world.mesh.nodes[2].state(0, key().name).expect("a key");
+    let state = world.mesh.nodes[2].states().get(0, key().name).expect("a key");
     assert_eq!(state.incarnations()[0].counter().cells().len(), 3);
 }
 
@@ -436,7 +440,7 @@ fn expired_tokens_free_their_memory() {
     let mut world = World::new(Counted::String);
     (0..5_000).for_each(|token| world.count(0, Some(token), 1));
     world.spread();
-    let usage = |world: &World| world.mesh.nodes[1].measure_tokens(world.mesh.now_ms);
+    let usage = |world: &World| world.mesh.nodes[1].tokens().measure(world.mesh.now_ms);
     assert_eq!(usage(&world).tokens, 5_000);
     world.mesh.now_ms += RETENTION_MS + 1_000;
     world.mesh.purge_expired();

@@ -378,13 +378,13 @@ impl Bench {
             }
             Step::ToPeer { key } => {
                 let name = KeyRef::new(0, NAMES[*key]);
-                let state = self.keyspace.open(name, Mode::Exclusive, now_ms).state(name);
+                let state = self.keyspace.open(name, Mode::Exclusive, now_ms).states().whole(name);
                 self.peers[0][*key].key.merge(&state.unwrap_or_default(), Tombstones::KEEP);
                 self.peers[1][*key].key.merge(&self.models[*key].key, Tombstones::KEEP);
             }
             Step::Wait { ms } => self.now_ms += ms,
             Step::Reclaim => {
-                let looked_at = self.keyspace.expire(now_ms, 1_000);
+                let looked_at = self.keyspace.expirer().expire(now_ms, 1_000);
                 prop_assert!(looked_at < 1_000, "reclaiming goes round in circles");
             }
         }
@@ -411,7 +411,7 @@ impl Bench {
     /// Compares the counts in INFO with the visible keys, after all expired data has been
     /// reclaimed.
     fn compare_counts(&self) -> Result<(), TestCaseError> {
-        self.keyspace.expire(self.now_ms, 1_000);
+        self.keyspace.expirer().expire(self.now_ms, 1_000);
         let views: Vec<View> = self.models.iter().map(|model| model.view(self.now_ms)).collect();
         let ends = |view: &&View| {
             matches!(
@@ -424,7 +424,7 @@ impl Bench {
         let there = views.iter().filter(|view| **view != View::Nothing).count();
         prop_assert_eq!(counted, (there, views.iter().filter(ends).count()));
         let browse = self.keyspace.open(Scope::Scan, Mode::Shared, self.now_ms);
-        prop_assert_eq!(browse.len(0), there);
+        prop_assert_eq!(browse.listing().len(0), there);
         Ok(())
     }
 }
@@ -473,7 +473,7 @@ fn deadlines_at_the_end_of_time_do_not_pass() {
             assert_eq!(keys.add(key, 1), Ok(2));
             assert!(keys.set_deadline(key, Some(at_ms)));
             drop(keys);
-            assert_eq!(keyspace.expire(START_MS + 10, 100), 0);
+            assert_eq!(keyspace.expirer().expire(START_MS + 10, 100), 0);
             let keys = keyspace.open(key, Mode::Exclusive, START_MS + 10);
             assert_eq!(keys.exists(key), Ok(true));
         }

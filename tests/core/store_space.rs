@@ -45,7 +45,8 @@ proptest! {
         let mut churn = churn.into_iter();
         let (mut cursor, mut returned) = (0, Vec::new());
         loop {
-            let page = keyspace.open(Scope::Scan, Mode::Shared, START_MS).scan(0, cursor, count, &mut |_, _| true);
+            let open = || keyspace.open(Scope::Scan, Mode::Shared, START_MS);
+            let page = open().listing().scan(0, cursor, count, &mut |_, _| true);
             prop_assert!(page.cursor < 1 << 53, "a client may hold cursors as doubles");
             returned.extend(page.names.into_iter().filter(|name| name.starts_with(b"stay")));
             cursor = page.cursor;
@@ -119,7 +120,7 @@ proptest! {
 fn pages(keyspace: &Keyspace, count: usize) -> (usize, usize) {
     let (mut cursor, mut pages, mut returned) = (0, 0, 0);
     loop {
-        let page = keyspace.open(Scope::Scan, Mode::Shared, START_MS).scan(
+        let page = keyspace.open(Scope::Scan, Mode::Shared, START_MS).listing().scan(
             0,
             cursor,
             count,
@@ -184,7 +185,7 @@ fn random_keys_reach_every_key_and_nothing_else() {
     for history in [ChangeHistory::None, ChangeHistory::Replicated] {
         let keyspace = keyspace(2, history);
         let browse = || keyspace.open(Scope::Scan, Mode::Shared, START_MS + 50);
-        assert_eq!(browse().random_name(0), None);
+        assert_eq!(browse().listing().random_name(0), None);
         let mut names = BTreeSet::new();
         for number in 0..40 {
             set(&keyspace, 0, &name("k", number), b"1", Deadline::Clear);
@@ -196,10 +197,10 @@ fn random_keys_reach_every_key_and_nothing_else() {
         let mut seen = BTreeSet::new();
         // Drawing all of 40 keys takes about 40 · ln 40 attempts on average, far fewer than these.
         for _ in 0..4_000 {
-            seen.extend(browse().random_name(0));
+            seen.extend(browse().listing().random_name(0));
         }
         assert_eq!(seen, names);
-        assert_eq!(browse().random_name(1), None);
+        assert_eq!(browse().listing().random_name(1), None);
     }
 }
 
@@ -214,9 +215,9 @@ fn eviction_takes_what_its_policy_names_until_nothing_is_left() {
                 set(&keyspace, (number % 3) as u16, &name("ends", number), b"1", ends);
                 set(&keyspace, (number % 3) as u16, &name("stays", number), b"1", Deadline::Clear);
             }
-            assert!(!keyspace.evict(NoEviction, 5, START_MS));
+            assert!(!keyspace.evictor().evict(NoEviction, 5, START_MS));
             let mut evicted = 0;
-            while keyspace.evict(policy, 5, START_MS) {
+            while keyspace.evictor().evict(policy, 5, START_MS) {
                 evicted += 1;
                 assert!(evicted <= 60, "{policy:?} evicts for ever");
             }
@@ -240,7 +241,7 @@ fn volatile_ttl_prefers_what_expires_first() {
         set(&keyspace, 0, &name("k", number), b"1", ends);
     }
     for _ in 0..20 {
-        assert!(keyspace.evict(MaxmemoryPolicy::VolatileTtl, 200, START_MS));
+        assert!(keyspace.evictor().evict(MaxmemoryPolicy::VolatileTtl, 200, START_MS));
     }
     let left: usize = (0..40).filter(|n| exists(&keyspace, 0, &name("k", *n))).count();
     assert!(left <= 28, "of the 40 that end first {left} are left after 20 evictions");
@@ -306,14 +307,16 @@ fn run(keyspace: &Keyspace, op: &Op) {
             let (from, to) = (KeyRef::new(*from_db, &from_name), KeyRef::new(*to_db, &to_name));
             let mut keys = open(&[from, to]);
             let is_same = (from_db, from.name) == (to_db, to.name);
-            if keys.copy(from, to) && matches!(op, Op::Rename(..)) && !is_same {
+            if keys.copies().copy(from, to) && matches!(op, Op::Rename(..)) && !is_same {
                 keys.delete(from);
             }
         }
         Op::Swap(a, b) => {
-            keyspace.open(Scope::All(&[*a, *b]), Mode::Exclusive, START_MS).swap(*a, *b)
+            keyspace.open(Scope::All(&[*a, *b]), Mode::Exclusive, START_MS).databases().swap(*a, *b)
         }
-        Op::Flush(db) => keyspace.open(Scope::All(&[]), Mode::Exclusive, START_MS).flush(*db),
+        Op::Flush(db) => {
+            keyspace.open(Scope::All(&[]), Mode::Exclusive, START_MS).databases().flush(*db)
+        }
     }
 }
 
@@ -355,7 +358,7 @@ fn run_on_model(model: &mut Model, op: &Op) {
 fn seen(keys: &Keys<'_>) -> Model {
     let mut model = Model::new();
     for db in 0..3 {
-        keys.for_each_name(db, &mut |name| {
+        keys.listing().for_each_name(db, &mut |name| {
             let key = KeyRef::new(db, name);
             let ends = keys.deadline(key).expect("all is settled").expect("it is there");
             let value = match keys.string(key) {
@@ -386,7 +389,8 @@ proptest! {
             let keys = keyspace.open(Scope::All(&[]), Mode::Exclusive, START_MS);
             prop_assert_eq!(&seen(&keys), &model, "after {:?}", op);
             for db in 0..3 {
-                prop_assert_eq!(keys.len(db), model.keys().filter(|(of, _)| *of == db).count());
+                let expected = model.keys().filter(|(of, _)| *of == db).count();
+                prop_assert_eq!(keys.listing().len(db), expected);
             }
         }
     }
@@ -410,7 +414,7 @@ fn heartbeats_do_not_pile_up() {
         keys.set_deadline(key, at_ms);
         drop(keys);
         if beat % 1_000 == 0 {
-            assert!(keyspace.expire(START_MS + beat, 1_000) < 1_000);
+            assert!(keyspace.expirer().expire(START_MS + beat, 1_000) < 1_000);
         }
         if beat % 20_000 == 999 {
             let keys = keyspace.open(key, Mode::Exclusive, START_MS + beat);
@@ -418,7 +422,8 @@ fn heartbeats_do_not_pile_up() {
         }
     }
     assert!(sizes.iter().all(|size| *size < 8_192), "{sizes:?}");
-    assert!(keyspace.expiry_tree_bytes() < 8_192, "{}", keyspace.expiry_tree_bytes());
+    let tree_bytes = keyspace.expirer().expiry_tree_bytes();
+    assert!(tree_bytes < 8_192, "{tree_bytes}");
 }
 
 #[test]
@@ -427,11 +432,15 @@ fn expiry_times_go_with_their_keys() {
     for number in 0..200_000 {
         set(&keyspace, 0, &name("k", number), b"1", Deadline::At(START_MS + 1_000_000_000));
     }
-    let full = keyspace.expiry_tree_bytes();
+    let full = keyspace.expirer().expiry_tree_bytes();
     (0..200_000).for_each(|number| assert!(delete(&keyspace, 0, &name("k", number))));
-    let empty = keyspace.expiry_tree_bytes();
+    let empty = keyspace.expirer().expiry_tree_bytes();
     assert!(empty * 2 < full, "{empty} bytes of {full} are left for no key at all");
-    assert_eq!(keyspace.expire(START_MS + 2_000_000_000, 1_000_000), 0, "nor is there work left");
+    assert_eq!(
+        keyspace.expirer().expire(START_MS + 2_000_000_000, 1_000_000),
+        0,
+        "nor is there work left"
+    );
 }
 
 #[test]
@@ -445,7 +454,7 @@ fn expiry_takes_all_that_is_past_within_its_budget() {
         set(&keyspace, 0, b"stays", b"1", Deadline::Clear);
         let mut looked_at = 0;
         loop {
-            let step = keyspace.expire(START_MS + 100, 300);
+            let step = keyspace.expirer().expire(START_MS + 100, 300);
             assert!(step <= 300);
             looked_at += step;
             if step < 300 {
@@ -467,9 +476,9 @@ fn nothing_is_counted_after_a_flush() {
         set(&keyspace, 0, b"stays", b"1", Deadline::Clear);
         set(&keyspace, 0, b"expires", b"1", Deadline::At(START_MS + 5));
         let mut keys = keyspace.open(Scope::All(&[]), Mode::Exclusive, START_MS + 10);
-        assert_eq!(keys.len(0), 2);
-        keys.flush(0);
-        assert_eq!(keys.len(0), 0, "{history:?}");
+        assert_eq!(keys.listing().len(0), 2);
+        keys.databases().flush(0);
+        assert_eq!(keys.listing().len(0), 0, "{history:?}");
     }
 }
 

@@ -122,7 +122,7 @@ fn an_exclusive_reader_finds_the_sums_exact() {
                     let key = KeyRef::new(0, b"k");
                     let mut keys = keyspace.open(key, Mode::Exclusive, NOW_MS);
                     let value = keys.add(key, 0).expect("an integer");
-                    let state = keys.state(key).expect("it is there");
+                    let state = keys.states().whole(key).expect("it is there");
                     let slots = state.incarnations()[0].counter().cells();
                     let slot = slots.map(|(_, slot)| slot.clone()).next().expect("a slot");
                     let (added, subtracted) = (slot.added() as i64, slot.subtracted() as i64);
@@ -154,7 +154,7 @@ fn what_has_ended_is_not_counted_on() {
         let reclaim = || {
             let keyspace = Arc::clone(&keyspace);
             Box::new(move || {
-                keyspace.expire(later_ms, 10);
+                keyspace.expirer().expire(later_ms, 10);
                 None
             }) as Box<dyn FnOnce() -> Option<i64> + Send>
         };
@@ -191,11 +191,15 @@ fn no_two_scopes_wait_for_each_other() {
                 // The first database may be used for the first time while this thread holds the
                 // second.
                 let whole = keyspace.open(Scope::All(&[1]), Mode::Exclusive, NOW_MS);
-                let _ = (whole.len(0), whole.len(1), whole.random_name(0));
+                let _ = (
+                    whole.listing().len(0),
+                    whole.listing().len(1),
+                    whole.listing().random_name(0),
+                );
             }),
             spawn(|keyspace, _, _| {
-                let _ = keyspace.open(Scope::Scan, Mode::Shared, NOW_MS).len(1);
-                keyspace.expire(NOW_MS + 1, 10);
+                let _ = keyspace.open(Scope::Scan, Mode::Shared, NOW_MS).listing().len(1);
+                keyspace.expirer().expire(NOW_MS + 1, 10);
             }),
         ]);
     });
@@ -298,7 +302,7 @@ fn merge_beside_readers(pair: [KeyRef<'static>; 2], is_together: bool) {
         let mut keys = peer.open(&pair, Mode::Exclusive, NOW_MS);
         pair.iter().for_each(|key| keys.set_string(*key, number, Deadline::Clear));
         drop(keys);
-        pair.map(|key| peer.state(0, key.name).expect("it was written"))
+        pair.map(|key| peer.states().get(0, key.name).expect("it was written"))
     };
     let keyspace = Arc::new(Keyspace::new(1, ME, ChangeHistory::Replicated, NOW_MS));
     let states = told(b"7");

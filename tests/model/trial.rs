@@ -46,27 +46,29 @@ fn a_type_is_merged_logged_copied_and_expires() {
             from.drain(DrainTarget::Peers { now_ms: NOW_MS }, DrainExtent::Whole, &mut |drained| {
                 batch.delta(drained.delta)
             });
-            batch.key(&from.state(0, NAME).expect("a state"));
+            batch.key(&from.states().get(0, NAME).expect("a state"));
             let bytes = batch.finish();
             let mut decoder = Decoder::new(&bytes).expect("a batch");
             while !decoder.is_empty() {
                 let delta = decoder.delta().expect("a delta");
-                assert!(!to.load(&[LoadedState { key: KeyRef::new(0, NAME), delta }], NOW_MS));
+                assert!(
+                    !to.loader().load(&[LoadedState { key: KeyRef::new(0, NAME), delta }], NOW_MS)
+                );
             }
         }
         for keyspace in [&one, &other, &restarted] {
             let (key, copy) = (KeyRef::new(0, NAME), KeyRef::new(0, b"copy"));
-            assert!(keyspace.open(&[key, copy], Mode::Exclusive, NOW_MS).copy(key, copy));
+            assert!(keyspace.open(&[key, copy], Mode::Exclusive, NOW_MS).copies().copy(key, copy));
             for name in [NAME, b"copy"] {
                 assert_eq!(highest(keyspace, name, b"jump", NOW_MS), Some(4));
                 assert_eq!(highest(keyspace, name, b"run", NOW_MS), Some(5));
                 assert_eq!(highest(keyspace, name, b"run", NOW_MS + 1_000), None);
             }
         }
-        assert_eq!(one.slot_digests(0), other.slot_digests(0));
+        assert_eq!(one.digests().of_slots(0), other.digests().of_slots(0));
         let digest = |keyspace: &Keyspace| {
             let key = KeyRef::new(0, NAME);
-            keyspace.open(key, Mode::Exclusive, NOW_MS).digest_value(key)
+            keyspace.open(key, Mode::Exclusive, NOW_MS).digester().digest_value(key)
         };
         let before = digest(&other);
         assert_eq!(digest(&one), before);
@@ -84,7 +86,7 @@ fn a_copy_replaces_a_key_that_was_deleted() {
         let (key, copy) = (KeyRef::new(0, NAME), KeyRef::new(0, b"copy"));
         for _ in 0..2 {
             let mut keys = one.open(&[key, copy], Mode::Exclusive, NOW_MS);
-            assert!(keys.copy(key, copy));
+            assert!(keys.copies().copy(key, copy));
             drop(keys);
             assert_eq!(highest(&one, b"copy", b"jump", NOW_MS), Some(3));
             assert_eq!(

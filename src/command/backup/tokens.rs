@@ -47,17 +47,19 @@ fn dump(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     check_disk(call)?;
     let (keyspace, now_ms) = (&call.node.keyspace, call.now_ms());
     // A scan would create the database.
-    if keyspace.entries(TOKENS) == 0 {
+    if keyspace.loader().entries(TOKENS) == 0 {
         reply_page(b"0", &[], &mut call.reply);
         return Ok(());
     }
     let is_wanted = &mut |name: &[u8], _| once_tokens::is_of_once(TOKENS, name);
-    let page =
-        keyspace.open(Scope::Scan, Mode::Shared, now_ms).scan(TOKENS, cursor, PAGE_KEYS, is_wanted);
+    let page = keyspace
+        .open(Scope::Scan, Mode::Shared, now_ms)
+        .listing()
+        .scan(TOKENS, cursor, PAGE_KEYS, is_wanted);
     let mut keys = Vec::with_capacity(page.names.len());
     for name in page.names {
         let key = KeyRef::new(TOKENS, &name);
-        let state = keyspace.open(key, Mode::Exclusive, now_ms).replicated_state(key);
+        let state = keyspace.open(key, Mode::Exclusive, now_ms).states().replicated(key);
         let payload = state.map(|state| Payload { state, ..Payload::default() }.encode());
         keys.extend(payload.map(|payload| (name, payload)));
     }
@@ -84,7 +86,7 @@ fn restore(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         states.push((name, checked(call, name, payload)?.state));
     }
     for (name, state) in states {
-        call.node.keyspace.restore_tokens(name, state, call.now_ms());
+        call.node.keyspace.tokens().restore(name, state, call.now_ms());
     }
     call.thread_stats.changed();
     call.reply.ok();

@@ -4,9 +4,8 @@ use super::members::{EditTarget, MembersEdit, Missing};
 use crate::forms::AccessError;
 use crate::key::KeyRef;
 use crate::scope::Keys;
-use headcount_crdt::MembersView;
 use headcount_crdt::{
-    EntryId, GcEpoch, MemberDeadline, NodeLedger, PartKind, PartName, StreamPart,
+    EntryId, GcEpoch, MemberDeadline, MembersView, NodeLedger, PartKind, PartName, StreamPart,
 };
 use std::ops::RangeInclusive;
 use std::sync::atomic::Ordering;
@@ -36,7 +35,7 @@ impl Keys<'_> {
 
     /// The GC epoch up to which consumer groups count as having waited for a causal gap to close.
     pub fn gap_epoch(&self) -> GcEpoch {
-        self.keyspace.gap_epoch()
+        self.keyspace.gc.gap_epoch()
     }
 
     /// How this node chooses the ids of entries.

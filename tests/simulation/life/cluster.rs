@@ -139,7 +139,7 @@ impl SimulatedCluster {
 
     /// The replicated state of a key, if the node serves clients and has one.
     pub fn state(&mut self, node: usize, name: &str) -> Option<headcount_crdt::Key> {
-        self.machines[node].serving()?.run(|_, keyspace| keyspace.state(0, name.as_bytes()))
+        self.machines[node].serving()?.run(|_, keyspace| keyspace.states().get(0, name.as_bytes()))
     }
 
     pub fn status(&self, node: usize) -> Status {
@@ -148,7 +148,10 @@ impl SimulatedCluster {
     }
 
     pub fn tombstones_waiting(&mut self, node: usize) -> usize {
-        self.machines[node].awake().expect("a running node").run(|_, it| it.tombstones_waiting())
+        self.machines[node]
+            .awake()
+            .expect("a running node")
+            .run(|_, it| it.collector().tombstones_waiting())
     }
 
     /// The memory of a node that counts towards `maxmemory`.
