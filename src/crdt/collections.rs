@@ -184,10 +184,19 @@ macro_rules! collections {
         }
 
         impl<'a> MembersDelta<'a> {
-            pub(super) fn decode(from: &mut Decoder<'a>, kind: Kind) -> Result<Self, Malformed> {
+            /// A delta of a type that has nothing yet; `None` for strings.
+            #[inline]
+            pub(super) fn empty(kind: Kind) -> Option<Self> {
                 match kind {
-                    Kind::String => Err(Malformed("an unknown kind of collection")),
-                    $($(#[$only])* Kind::$kind => CollectionDelta::decode(from).map(Self::$kind),)*
+                    Kind::String => None,
+                    $($(#[$only])* Kind::$kind => Some(Self::$kind(CollectionDelta::default())),)*
+                }
+            }
+
+            /// Fills an empty delta.
+            pub(super) fn read(&mut self, from: &mut Decoder<'a>) -> Result<(), Malformed> {
+                match self {
+                    $($(#[$only])* Self::$kind(delta) => delta.read(from),)*
                 }
             }
 

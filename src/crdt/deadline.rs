@@ -26,7 +26,8 @@ impl DeadlineRegister {
     }
 
     /// Whether there is no deadline, and none was cleared after this stamp.
-    pub(crate) fn is_clear_since(&self, stamp: Stamp) -> bool {
+    #[inline]
+    pub fn is_clear_since(&self, stamp: Stamp) -> bool {
         self.at_ms().is_none() && self.tag().stamp <= stamp
     }
 

@@ -120,11 +120,11 @@ const PUSHED_RIGHT: u8 = 1;
 const PUSHED_LEFT: u8 = 2;
 /// The number of an inserted element follows in four bytes, and then the prefix of its position.
 const INSERTED: u8 = 3;
-/// The element has replaced one that the same replica had pushed on the right, or else on the left.
-/// Three varints follow: by how many milliseconds that one is older, the count of its stamp, and
-/// its number.
-const REPLACED_RIGHT: u8 = 4;
-const REPLACED_LEFT: u8 = 5;
+/// With this flag, the element has replaced one that the same replica had pushed: on the left if
+/// [`OLD_LEFT`] is set too. The lower bits are the number of that one. Two varints follow: by how
+/// many milliseconds it is older, and the count of its stamp.
+const REPLACED: u8 = 0x80;
+const OLD_LEFT: u8 = 0x40;
 /// A shortened position of one byte is the number of a pushed element, with this bit set if it was
 /// pushed on the left. An empty one is element 0 on the right.
 const SHORT_LEFT: u8 = 0x80;
@@ -166,26 +166,30 @@ pub(super) fn shorten(name: &[u8], latest: Tag, out: &mut Vec<u8>) {
 
 /// The kind and the numbers that shorten a prefix, if it is the position of an element that the
 /// replica of `latest` has pushed before.
-fn replacement(prefix: &[u8], latest: Tag) -> Option<(u8, [u64; 3])> {
-    let (kind, end, flip) = match prefix {
-        [RIGHT, ..] => (REPLACED_RIGHT, End::Right, 0),
-        [LEFT, ..] => (REPLACED_LEFT, End::Left, u32::MAX),
+fn replacement(prefix: &[u8], latest: Tag) -> Option<(u8, [u64; 2])> {
+    let (side, nth) = match prefix {
+        [RIGHT, .., nth] => (0, *nth),
+        [LEFT, .., nth] => (OLD_LEFT, !*nth),
         _ => return None,
     };
-    let (stamp, nth) = (position_stamp(prefix), u32::from_be_bytes(*prefix.last_chunk()?) ^ flip);
-    let old = pushed(end, None, ElementId { tag: Tag::new(stamp, latest.replica), nth });
-    let age_ms = latest.stamp.ms().checked_sub(stamp.ms()).filter(|_| *old == *prefix)?;
-    Some((kind, [age_ms, stamp.count(), nth.into()]))
+    let (kind, stamp) = (REPLACED | side | nth, position_stamp(prefix));
+    let age_ms = latest.stamp.ms().checked_sub(stamp.ms())?;
+    (*replaced_position(kind, stamp, latest) == *prefix).then_some((kind, [age_ms, stamp.count()]))
 }
 
-/// Restores the position of an element that has replaced one which was pushed at `end`.
-fn restore_replacement(end: End, numbers: &[u8], latest: Tag) -> Name {
+/// The position that an element of the kind [`REPLACED`] has replaced, which was pushed at `stamp`.
+fn replaced_position(kind: u8, stamp: Stamp, latest: Tag) -> Name {
+    let end = if kind & OLD_LEFT == 0 { End::Right } else { End::Left };
+    let nth = (kind & !(REPLACED | OLD_LEFT)).into();
+    pushed(end, None, ElementId { tag: Tag::new(stamp, latest.replica), nth })
+}
+
+fn restore_replacement(kind: u8, numbers: &[u8], latest: Tag) -> Name {
     let mut reader = Reader::new(numbers);
-    let [age_ms, count, nth] = [(); 3].map(|()| reader.varint().unwrap_or_default());
+    let [age_ms, count] = [(); 2].map(|()| reader.varint().unwrap_or_default());
     let stamp = Stamp::new(latest.stamp.ms().wrapping_sub(age_ms), count).unwrap_or_default();
-    let old =
-        pushed(end, None, ElementId { tag: Tag::new(stamp, latest.replica), nth: nth as u32 });
-    marked(Bytes::from_slice(&old), ElementId { tag: latest, nth: 0 })
+    let prefix = Bytes::from_slice(&replaced_position(kind, stamp, latest));
+    marked(prefix, ElementId { tag: latest, nth: 0 })
 }
 
 /// Restores the position that [`shorten`] has shortened.
@@ -195,8 +199,7 @@ pub(super) fn restore(short: &[u8], latest: Tag) -> Name {
         [nth @ 0..SHORT_LEFT] => (PUSHED_RIGHT, u32::from(*nth), &[][..]),
         [nth] => (PUSHED_LEFT, u32::from(*nth & !SHORT_LEFT), &[][..]),
         [WHOLE, _, name @ ..] => return Name::from_slice(name),
-        [REPLACED_RIGHT, rest @ ..] => return restore_replacement(End::Right, rest, latest),
-        [REPLACED_LEFT, rest @ ..] => return restore_replacement(End::Left, rest, latest),
+        [kind @ REPLACED..=u8::MAX, rest @ ..] => return restore_replacement(*kind, rest, latest),
         [kind, rest @ ..] => {
             let (nth, prefix) = rest.split_first_chunk().unwrap_or((&[0; 4], &[]));
             (*kind, u32::from_le_bytes(*nth), prefix)
@@ -310,7 +313,7 @@ mod tests {
 
     #[test]
     fn a_replacement_of_a_pushed_element_is_shortened_to_a_few_bytes() {
-        for (end, node, most) in [(End::Right, 1, 5), (End::Left, 1, 5), (End::Left, 2, 26)] {
+        for (end, node, most) in [(End::Right, 1, 4), (End::Left, 1, 4), (End::Left, 2, 26)] {
             let (new, mut short) = (mark(9_000 << 16, 1, 0), Vec::new());
             let name = replaced(&pushed(end, None, mark((7 << 16) + 3, node, 4)), None, None, new);
             shorten(&name, new.tag, &mut short);

@@ -2,7 +2,7 @@
 
 use super::collection::{Packer, Value};
 use super::wire::{Decoder, Encoder};
-use super::{Collection, MemberDeadline, Write};
+use super::{Collection, Member, MemberDeadline, Write};
 use crate::{Counting, Mergeable, Packable};
 use headcount_base::codec::Malformed;
 
@@ -21,6 +21,11 @@ impl Value for () {
 
     type Index = ();
     type Series = ();
+
+    #[inline]
+    fn merge_in_place(set: &mut Set, name: &[u8], theirs: &Member<()>) -> bool {
+        set.merge_renewal(name, theirs).is_some()
+    }
 }
 
 impl Mergeable for () {

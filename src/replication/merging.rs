@@ -6,11 +6,8 @@ use super::wire::batch::ReceivedState;
 use headcount_base::hash::hash_name;
 use headcount_base::{Name, key_slot};
 use headcount_config::Prefixes;
-use headcount_store::{KeyRef, Keyspace, Readers, TOKENS};
+use headcount_store::{KeyRef, Keyspace, Lookahead, Readers, TOKENS};
 use smallvec::SmallVec;
-
-/// Number of keys whose entries are prefetched before the first of them is merged.
-const FETCHED_AHEAD: usize = 16;
 
 /// Merges received states, and counts type conflicts.
 #[derive(Debug, Default)]
@@ -88,30 +85,28 @@ impl Merger {
         merged: &mut MergedFrame,
         now: Now,
     ) {
-        for states in states.chunks(FETCHED_AHEAD) {
-            let hashes: SmallVec<[u64; FETCHED_AHEAD]> =
-                states.iter().map(|received| hash_name(&received.name)).collect();
-            if let [first, _, ..] = states {
-                keyspace.prefetch(first.db, &hashes, false);
+        let hashes: SmallVec<[u64; 4]> = states.iter().map(|it| hash_name(&it.name)).collect();
+        let mut lookahead = Lookahead::new(keyspace, states[0].db, &hashes);
+        for (at, (ReceivedState { db, name, state }, &hash)) in
+            states.iter().zip(&hashes).enumerate()
+        {
+            lookahead.advance(at);
+            let (key, readers) = (KeyRef { db: *db, name, hash }, readers_of(name, slots));
+            let outcome = keyspace.merge_state(key, state, readers, now.wall_ms.get());
+            self.type_conflicts += u64::from(outcome.conflict);
+            if outcome.has_changed
+                && self.quorum_prefixes.as_ref().is_some_and(|it| it.matches(name))
+            {
+                self.has_changed_quorum_key |= readers == Readers::Possible;
+                self.has_copied_quorum_key |= readers == Readers::None;
             }
-            for (ReceivedState { db, name, state }, hash) in states.iter().zip(hashes) {
-                let (key, readers) = (KeyRef { db: *db, name, hash }, readers_of(name, slots));
-                let outcome = keyspace.merge_state(key, state, readers, now.wall_ms.get());
-                self.type_conflicts += u64::from(outcome.conflict);
-                if outcome.has_changed
-                    && self.quorum_prefixes.as_ref().is_some_and(|it| it.matches(name))
-                {
-                    self.has_changed_quorum_key |= readers == Readers::Possible;
-                    self.has_copied_quorum_key |= readers == Readers::None;
-                }
-                merged.has_ended |= outcome.has_ended;
-                merged.has_gap |= !outcome.whole;
-                if !outcome.whole || outcome.lacks_string {
-                    merged.gap_keys.push((*db, name.to_vec()));
-                }
-                if outcome.revived {
-                    merged.revived.push((*db, Name::from_slice(name)));
-                }
+            merged.has_ended |= outcome.has_ended;
+            merged.has_gap |= !outcome.whole;
+            if !outcome.whole || outcome.lacks_string {
+                merged.gap_keys.push((*db, name.to_vec()));
+            }
+            if outcome.revived {
+                merged.revived.push((*db, Name::from_slice(name)));
             }
         }
     }

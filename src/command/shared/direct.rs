@@ -1,9 +1,9 @@
 //! Direct commands: short functions for the frequent cases of a few commands.
 //!
 //! The dispatcher runs them for several requests of a pipeline at once, and locks their keys as
-//! the row's `direct_mode` says; see `dispatch/direct.rs`. The functions of the table rows remain the
-//! reference. A direct function either does the same, or returns an error before any effect. Then
-//! the function of the row runs, and produces the reply or the error.
+//! the row's `direct_mode` says; see `dispatch/direct.rs`. The functions of the table rows remain
+//! the reference. A direct function either does the same, or returns an error before any effect.
+//! Then the function of the row runs, and produces the reply or the error.
 
 use crate::Args;
 use headcount_resp::ReplyWriter;

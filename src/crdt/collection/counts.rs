@@ -1,5 +1,5 @@
-//! Hash fields that several replicas only increment. One replica's count is written, sent and merged
-//! without unpacking those of the others.
+//! Hash fields that several replicas only increment. One replica's count is written, sent and
+//! merged without unpacking those of the others.
 //!
 //! If a function returns `None`, the caller takes the general way, which has the same result.
 

@@ -61,6 +61,7 @@ impl<V: Value> Collection<V> {
         self.note_latest_dots(theirs);
         match V::COUNTS && !self.reset_vector.is_empty() {
             true => self.merge_after_reset(name, theirs, gc_epoch),
+            false if V::merge_in_place(self, name, theirs) => {}
             false => self.merge_states(name, theirs, gc_epoch),
         }
     }

@@ -55,7 +55,7 @@ impl<V: Value> Packed<V> {
         if self.is_tracked() {
             let seen = self.seen(me);
             let is_only = seen <= self.drained().stamp || self.only_changed() == position;
-            self.put_only_changed(position.filter(|_| is_only && !V::IS_SEQUENCE));
+            self.put_only_changed(position.filter(|_| is_only));
             self.put_seen(me, seen.max(stamp));
         }
     }

@@ -21,7 +21,8 @@ impl<V: Value> Collection<V> {
             let mut member = tombstone.as_ref().map(|it| it.member.clone()).unwrap_or_default();
             edit(self, &mut member, false);
             return match tombstone {
-                // An unchanged tombstone keeps its GC epoch; a later one would delay its collection.
+                // An unchanged tombstone keeps its GC epoch; a later one would delay its
+                // collection.
                 Some(known) if known.member == member => self.tombstones.insert(name, &known),
                 _ if stays_live || member.is_live() => self.put_live(location, name, member, None),
                 _ => self.add_tombstone(name, member, Tombstones::Keep(gc_epoch)),

@@ -1,6 +1,6 @@
 //! The rules by which the collections of a type differ from others.
 
-use super::{Collection, Counting, FoldSearch, MemberDeadline, Series};
+use super::{Collection, Counting, FoldSearch, Member, MemberDeadline, Series};
 use crate::{Fold, FoldStep, InCollections, Key, Tombstones, TypeRules, Write};
 use headcount_base::Replica;
 use std::fmt::Debug;
@@ -46,6 +46,12 @@ pub trait Value: Counting + InCollections {
 
     /// Called before the members of another state are merged one by one.
     fn begin_merge(_collection: &mut Collection<Self>) {}
+
+    /// Merges a member by a shortcut of the type. Returns false, and changes nothing, if none
+    /// applies.
+    fn merge_in_place(_of: &mut Collection<Self>, _name: &[u8], _theirs: &Member<Self>) -> bool {
+        false
+    }
 
     /// Called after the members of another state were merged.
     fn end_merge(_index: &mut Self::Index, _series: &Self::Series) {}

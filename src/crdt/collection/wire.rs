@@ -1,6 +1,6 @@
 //! Binary encoding of collections, for peers and for the disk.
 
-use super::dots::{Dot, DotState, Dots};
+use super::dots::{Dot, DotState};
 use super::encoded_members::{EncodedMembers, LONG_DELTA};
 use super::member::Member;
 use super::tracking::DotRange;
@@ -76,7 +76,17 @@ pub(super) fn encode_member<V: Value>(out: &mut Encoder, name: &[u8], member: &M
 
 /// Reads what [`encode_member`] has written after the name.
 pub(super) fn decode_member<V: Value>(from: &mut Decoder<'_>) -> Result<Member<V>, Malformed> {
-    Ok(Member::new(decode_dots::<V>(from)?, V::decode(from)?))
+    let mut member = Member::default();
+    read_member(from, &mut member)?;
+    Ok(member)
+}
+
+/// As [`decode_member`], into a blank member.
+#[inline]
+fn read_member<V: Value>(from: &mut Decoder<'_>, member: &mut Member<V>) -> Result<(), Malformed> {
+    read_dots(from, member)?;
+    member.value = V::decode(from)?;
+    Ok(())
 }
 
 impl<V: Value> Collection<V> {
@@ -94,39 +104,47 @@ impl<V: Value> Collection<V> {
 impl<'a, V: Value> CollectionDelta<'a, V> {
     /// Reads what [`FullMembers::encode`](crate::FullMembers::encode) has written.
     pub(crate) fn decode(from: &mut Decoder<'a>) -> Result<CollectionDelta<'a, V>, Malformed> {
+        let mut delta = CollectionDelta::default();
+        delta.read(from)?;
+        Ok(delta)
+    }
+
+    /// As [`CollectionDelta::decode`], into an empty delta.
+    pub(crate) fn read(&mut self, from: &mut Decoder<'a>) -> Result<(), Malformed> {
         let flags = from.byte()?;
         let reset_vector = if V::COUNTS && !V::LEAVES_TOMBSTONES { 0 } else { RESET_VECTOR };
         if flags & !(CREATED | reset_vector | SEEN | DOT_RANGE) != 0 {
             return Err(Malformed("an unknown kind of collection"));
         }
-        let mut delta = CollectionDelta::default();
         if flags & CREATED != 0 {
-            delta.created = from.stamp()?;
+            self.created = from.stamp()?;
         }
         if flags & RESET_VECTOR != 0 {
-            delta.reset_vector = from.stamps()?;
+            self.reset_vector = from.stamps()?;
         }
         if flags & SEEN != 0 {
-            delta.seen = from.stamps()?;
+            self.seen = from.stamps()?;
         }
         if flags & DOT_RANGE != 0 {
             let (replica, since, upto) = (from.replica()?, from.stamp()?, from.stamp()?);
-            delta.dot_range = Some(DotRange { replica, since, upto });
+            self.dot_range = Some(DotRange { replica, since, upto });
         }
         let count = from.reader().count(MEMBER_BYTES_MIN)?;
         if count > LONG_DELTA
             && let Some(members) = EncodedMembers::skip::<V>(from, count)?
         {
-            return Ok(CollectionDelta { encoded: Some(members), ..delta });
+            self.encoded = Some(members);
+            return Ok(());
         }
-        delta.members.reserve_exact(count.min(RESERVED_MAX));
+        self.members.reserve_exact(count.min(RESERVED_MAX));
         for _ in 0..count {
-            delta.members.push((from.bytes()?, decode_member(from)?));
+            self.members.push((from.bytes()?, Member::default()));
+            self.members.last_mut().map_or(Ok(()), |(_, member)| read_member(from, member))?;
         }
         if count > 1 {
-            delta.put_in_order()?;
+            self.put_in_order()?;
         }
-        Ok(delta)
+        Ok(())
     }
 }
 
@@ -150,15 +168,15 @@ fn encode_dots<V: Value>(out: &mut Encoder, member: &Member<V>) {
     }
 }
 
-fn decode_dots<V: Value>(from: &mut Decoder<'_>) -> Result<Dots, Malformed> {
-    let mut dots = Dots::new();
+#[inline]
+fn read_dots<V: Value>(from: &mut Decoder<'_>, member: &mut Member<V>) -> Result<(), Malformed> {
     loop {
         let (replica, flags) = from.replica_and(DOT_BITS)?;
-        if dots.last().is_some_and(|last| last.replica >= replica) {
+        if member.dots().last().is_some_and(|last| last.replica >= replica) {
             return Err(Malformed("replicas out of order"));
         }
         if V::COUNTS && flags == NO_DOT && replica == Replica::NOBODY {
-            return Ok(dots);
+            return Ok(());
         }
         let stamp = from.stamp()?;
         let state = match flags & (LIVE | AT) {
@@ -176,9 +194,9 @@ fn decode_dots<V: Value>(from: &mut Decoder<'_>) -> Result<Dots, Malformed> {
             }
             _ => DotState::Live(Expiry::unstamped(Some(from.time(stamp)?))),
         };
-        dots.push(Dot::new(replica, stamp, state));
+        member.push(Dot::new(replica, stamp, state));
         if flags & MORE == 0 {
-            return Ok(dots);
+            return Ok(());
         }
     }
 }

@@ -3,8 +3,8 @@
 use super::Counter;
 use crate::wire::{Decoder, Encoder, flag_if};
 use crate::{
-    Count, CounterCell, DeadlineRegister, FloatCell, Overlays, Plain, PlainCell, PlainCells,
-    Register, ReplicaMap,
+    Count, CounterCell, DeadlineRegister, FloatCell, Overlays, Plain, PlainCell, Register,
+    ReplicaMap,
 };
 use headcount_base::codec::{Malformed, put_varint_128};
 use headcount_base::decimal::Decimal;
@@ -188,27 +188,24 @@ impl Encoder {
 }
 
 impl<'a> Decoder<'a> {
-    /// Reads the counter of a [`Count`]. Returns `None` if the counter has another shape.
+    /// Reads the counter of a [`Count`] into one that has no cells. Returns false if the counter
+    /// has another shape.
     #[inline]
-    pub(crate) fn count(
-        &mut self,
-        id: Tag,
-        deadline: DeadlineRegister,
-    ) -> Result<Option<Count>, Malformed> {
+    pub(crate) fn read_count(&mut self, count: &mut Count) -> Result<bool, Malformed> {
         if self.byte()? != CREATED | CELLS {
-            return Ok(None);
+            return Ok(false);
         }
-        let mut count = Count { id, deadline, created: self.stamp()?, cells: PlainCells::new() };
+        count.created = self.stamp()?;
         loop {
             let (replica, flags) = self.replica_and(CELL_BITS)?;
             let cell = self.plain_cell(flags, count.created)?;
             let is_next = count.cells.last().is_none_or(|(last, _)| *last < replica);
             if flags & RESET != 0 || !is_next || (cell.added, cell.subtracted) == (0, 0) {
-                return Ok(None);
+                return Ok(false);
             }
             count.cells.push((replica, cell));
             if flags & MORE == 0 {
-                return Ok(Some(count));
+                return Ok(true);
             }
         }
     }

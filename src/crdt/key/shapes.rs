@@ -117,6 +117,14 @@ impl DecodedState<'_> {
     }
 }
 
+/// An empty counter, to be overwritten by [`Decoder::read_state`].
+impl Default for DecodedState<'_> {
+    #[inline]
+    fn default() -> Self {
+        DecodedState::Count(Count::default())
+    }
+}
+
 impl From<Key> for DecodedState<'_> {
     fn from(key: Key) -> Self {
         DecodedState::Key(Box::new(key))

@@ -2,7 +2,9 @@
 
 use super::{DecodedState, Delta, Key, KeyDelta};
 use crate::wire::{Decoder, Encoder, flag_if};
-use crate::{Collections, Counter, DeadlineRegister, Incarnation, Kind, MembersDelta, Plain};
+use crate::{
+    Collections, Count, Counter, DeadlineRegister, Incarnation, Kind, MembersDelta, Plain,
+};
 use headcount_base::Tag;
 use headcount_base::codec::Malformed;
 use smallvec::SmallVec;
@@ -153,17 +155,26 @@ impl<'a> Decoder<'a> {
 
     /// Reads a key like [`Decoder::key`], but builds no [`Key`] for the common shapes.
     pub fn state(&mut self) -> Result<DecodedState<'a>, Malformed> {
-        let start = self.checkpoint();
-        // If the bytes are malformed, `Decoder::key` fails too, and says why.
-        if let Ok(Some(state)) = self.common_state() {
-            return Ok(state);
-        }
-        self.roll_back(start);
-        Ok(DecodedState::Key(Box::new(self.key()?)))
+        let mut state = DecodedState::default();
+        self.read_state(&mut state)?;
+        Ok(state)
     }
 
-    /// Reads a key that has only one incarnation, and a single type in it.
-    fn common_state(&mut self) -> Result<Option<DecodedState<'a>>, Malformed> {
+    /// As [`Decoder::state`], but fills a state where it is stored, since moving one takes long.
+    #[inline]
+    pub fn read_state(&mut self, state: &mut DecodedState<'a>) -> Result<(), Malformed> {
+        let start = self.checkpoint();
+        // If the bytes are malformed, `Decoder::key` fails too, and says why.
+        if self.common_state(state) != Ok(true) {
+            self.roll_back(start);
+            *state = DecodedState::Key(Box::new(self.key()?));
+        }
+        Ok(())
+    }
+
+    /// Reads a key that has only one incarnation, and a single type in it. Returns false for any
+    /// other.
+    fn common_state(&mut self, state: &mut DecodedState<'a>) -> Result<bool, Malformed> {
         let flags = self.byte()?;
         let kind = match flags & !(ID | DEADLINE | AT) {
             COUNTER => Some(Kind::String),
@@ -174,21 +185,23 @@ impl<'a> Decoder<'a> {
             }
             _ => None,
         };
-        let Some(kind) = kind else { return Ok(None) };
+        let Some(kind) = kind else { return Ok(false) };
         let (id, deadline) = self.head(flags)?;
-        if kind != Kind::String {
-            return Ok(Some(DecodedState::Members(
-                id,
-                deadline,
-                MembersDelta::decode(self, kind)?,
-            )));
+        if let Some(empty) = MembersDelta::empty(kind) {
+            *state = DecodedState::Members(id, deadline, empty);
+            let DecodedState::Members(.., delta) = state else { return Ok(false) };
+            return delta.read(self).map(|()| true);
         }
         let start = self.checkpoint();
-        if let Some(count) = self.count(id, deadline)? {
-            return Ok(Some(DecodedState::Count(count)));
+        *state = DecodedState::Count(Count { id, deadline, ..Count::default() });
+        if let DecodedState::Count(count) = state
+            && self.read_count(count)?
+        {
+            return Ok(true);
         }
         self.roll_back(start);
-        Ok(self.plain_counter(id, deadline)?.map(DecodedState::Plain))
+        let plain = self.plain_counter(id, deadline)?;
+        Ok(plain.map(|plain| *state = DecodedState::Plain(plain)).is_some())
     }
 
     /// Reads a whole key or a delta, to be merged into the local state.
@@ -233,6 +246,7 @@ impl<'a> Decoder<'a> {
         Ok(Incarnation { id, deadline, counter, collections })
     }
 
+    #[inline]
     fn head(&mut self, flags: u8) -> Result<(Tag, DeadlineRegister), Malformed> {
         let id = if flags & ID != 0 { self.tag()? } else { Tag::NEVER };
         let tag = if flags & DEADLINE != 0 { self.tag()? } else { Tag::NEVER };

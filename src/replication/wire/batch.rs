@@ -227,11 +227,7 @@ impl<'a> EncodedStates<'a> {
         const USUAL_BYTES_MIN: usize = 16;
         let likely = (self.count as usize).min(self.bytes.len() / USUAL_BYTES_MIN);
         let mut received = Vec::with_capacity(likely);
-        self.each(|db, name, decoder| {
-            let (name, state) = (name.into(), decoder.state()?);
-            received.push(ReceivedState { db, name, state });
-            Ok(())
-        })?;
+        self.each(|db, name, decoder| read_next(&mut received, (db, name), decoder))?;
         Ok(received)
     }
 
@@ -247,8 +243,7 @@ impl<'a> EncodedStates<'a> {
                 handle(&piece);
                 piece.clear();
             }
-            piece.push(ReceivedState { db, name: name.into(), state: decoder.state()? });
-            Ok(())
+            read_next(&mut piece, (db, name), decoder)
         })?;
         handle(&piece);
         Ok(())
@@ -273,6 +268,17 @@ impl<'a> EncodedStates<'a> {
         }
         Ok(())
     }
+}
+
+/// Decodes the state of a key, and appends it to `received`.
+#[inline]
+fn read_next<'a>(
+    received: &mut Vec<ReceivedState<'a>>,
+    (db, name): (u16, &'a [u8]),
+    decoder: &mut Decoder<'a>,
+) -> Result<(), Malformed> {
+    received.push(ReceivedState { db, name: name.into(), state: DecodedState::default() });
+    received.last_mut().map_or(Ok(()), |last| decoder.read_state(&mut last.state))
 }
 
 impl From<Malformed> for InputFault {

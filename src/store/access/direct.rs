@@ -1,6 +1,6 @@
-//! Direct access to the keys of a pipeline, for frequent commands on one key. To read and increment,
-//! up to 16 shards are locked shared at once, and each key is looked up once. `direct_write` has the
-//! other writes.
+//! Direct access to the keys of a pipeline, for frequent commands on one key. To read and
+//! increment, up to 16 shards are locked shared at once, and each key is looked up once.
+//! `direct_write` has the other writes.
 //!
 //! A scope would do the same for one key at a time, at several times the cost. Requests that need
 //! more, because a counter is missing or data has expired, are left to a scope.
@@ -127,7 +127,7 @@ fn find(probes: &mut [Probe<'_>], will_mark: bool) {
     for (shard, hash, entry) in &mut *probes {
         *entry = shard.probe(*hash).inspect(|entry| prefetch(*entry));
     }
-    probes.iter().filter_map(|probe| probe.2).for_each(|entry| entry.state.load_box());
+    probes.iter().filter_map(|probe| probe.2).for_each(|entry| _ = entry.state.load_box());
     for (shard, _, entry) in probes {
         let Some(entry) = entry else { continue };
         entry.load_state();

@@ -11,9 +11,8 @@
 use super::merge_key::is_stable;
 use crate::forms::{DIRTY, Entry, GROUPED, PARTLY_DIRTY, State};
 use crate::locks::sync::{RwLockWriteGuard, leave_to_others};
-use crate::table::{
-    AT_ONCE, Dirty, Garbage, Keyspace, Recording, Shard, db_of, lock_number, shard_count,
-};
+use crate::table::{AT_ONCE, Dirty, Garbage, Keyspace, Shard, db_of, lock_number, shard_count};
+use headcount_base::derived_key::Derived;
 use headcount_base::{Replica, Stamp, Tag, is_planted};
 use headcount_crdt::{
     Collections, Counter, DeadlineRegister, Delta, Key, LocalContribution, Members, Plain,
@@ -267,7 +266,7 @@ impl<'a> Drain<'a> {
         let Some(entry) = shard.at_mut(position) else { return };
         let is_multi_key = entry.flags.has(GROUPED);
         let mut baseline = Some(Baseline { own: dirty.baseline, since: dirty.since });
-        let peers = Peers { active: &self.active, recording: &self.keyspace.recording };
+        let peers = Peers { active: &self.active, keyspace: self.keyspace };
         entry.drain(self.keyspace.me(), &stable, dirty.since, Some(peers), |name, delta| {
             (self.sink)(Drained { db, name, delta, baseline: baseline.take(), is_multi_key });
         });
@@ -323,17 +322,29 @@ fn renewal_of(plain: &Plain<'_>) -> Key {
 struct Peers<'a> {
     /// The replicas that are writing and connected.
     active: &'a [Replica],
-    recording: &'a Recording,
+    keyspace: &'a Keyspace,
 }
 
 impl Peers<'_> {
-    /// Whether the delta of a partly dirty entry has only this replica's counts. A recorded counter
-    /// and its history agree on that (H1).
+    /// Whether the delta of a partly dirty entry, which was last drained before the stamp `since`,
+    /// has only this replica's counts.
     #[inline]
-    fn omit_other_counts_of(self, entry: &Entry) -> bool {
+    fn omit_other_counts_of(self, entry: &Entry, since: Stamp) -> bool {
+        let keyspace = self.keyspace;
+        if keyspace.recording.has_history(&entry.name) {
+            // A recorded counter and its history agree on that (H1).
+            return entry.can_omit_other_counts();
+        }
+        // A majority has to have all counts that a reply of the primary has included.
+        let is_relayed = || keyspace.quorum_keys.contains(&entry.name);
         match *entry.state {
-            State::Hash(_) => true,
-            _ => self.recording.has_history(&entry.name) && entry.can_omit_other_counts(),
+            State::Hash(_) => Derived::History.may_name(&entry.name) || !is_relayed(),
+            // A counter with a deadline may have expired on a peer, which then needs all its cells.
+            _ => {
+                entry.can_omit_other_counts()
+                    && entry.deadline(keyspace.me()).is_clear_since(since)
+                    && !is_relayed()
+            }
         }
     }
 }
@@ -353,7 +364,8 @@ impl Entry {
     ) {
         let (is_partial, has_peers) = (self.flags.has(PARTLY_DIRTY), peers.is_some());
         let active = peers.map(|it| it.active).unwrap_or_default();
-        let omits_others = is_partial && peers.is_some_and(|it| it.omit_other_counts_of(self));
+        let omits_others =
+            is_partial && peers.is_some_and(|it| it.omit_other_counts_of(self, since));
         self.flags.lower(DIRTY | GROUPED | PARTLY_DIRTY);
         if !self.is_stable(stable, me) {
             if let Some(plain) = self.plain(me) {
@@ -378,8 +390,9 @@ impl Entry {
                 return members.finish_delta();
             }
             if let Some(mut count) = self.count(me) {
-                if omits_others && count.cells.iter().any(|(by, _)| *by == me) {
-                    count.cells.retain(|(by, _)| *by == me);
+                if omits_others && let Some(own) = count.cells.iter().position(|it| it.0 == me) {
+                    count.cells.swap(0, own);
+                    count.cells.truncate(1);
                 } else if is_partial && !active.is_empty() {
                     count.omit_inactive(active, since);
                 }

@@ -74,6 +74,25 @@ impl Entry {
         with_form!(&*self.state, form => form.load());
     }
 
+    /// Prefetches the box of the state if there is one, and otherwise what the state points to.
+    /// Returns whether [`Entry::load_second_step`] has anything to load.
+    #[inline]
+    pub(crate) fn load_first_step(&self) -> bool {
+        if self.state.load_box() {
+            prefetch(&*self.name);
+            return true;
+        }
+        self.load_state();
+        !self.is_compact()
+    }
+
+    pub(crate) fn load_second_step(&self) {
+        self.load_state();
+        if !self.state.load_box() {
+            self.load_parts();
+        }
+    }
+
     /// Prefetches the contributions to a counter, or the causal context of a large hash, once
     /// [`Entry::load_state`] has loaded the state.
     pub(crate) fn load_parts(&self) {

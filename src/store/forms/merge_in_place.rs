@@ -51,9 +51,9 @@ impl Entry {
         Some(Merged { is_contiguous: true, has_changed, needs_forwarding: false })
     }
 
-    /// Merges a state that changes neither members, deadlines nor tombstones of a visible key: later
-    /// counts of a counter or of fields, and heartbeats. Sets `has_changed` if the entry changes,
-    /// which it may in part even if the result is `None`.
+    /// Merges a state that changes neither members, deadlines nor tombstones of a visible key:
+    /// later counts of a counter or of fields, and heartbeats. Sets `has_changed` if the entry
+    /// changes, which it may in part even if the result is `None`.
     #[inline]
     pub(crate) fn merge_values(
         &mut self,

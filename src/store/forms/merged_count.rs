@@ -113,6 +113,9 @@ impl<C: MergedAtomic, const INLINE: usize> MergedCount<C, INLINE> {
                 raised.replace((end, mine, cell.added)).is_none().then_some(())?;
             }
             known += 1;
+            if known == theirs.len() {
+                break;
+            }
         }
         let is_own = |(by, cell): &(Replica, PlainCell)| {
             let subtracted = counter.subtracted();
@@ -120,7 +123,8 @@ impl<C: MergedAtomic, const INLINE: usize> MergedCount<C, INLINE> {
             let is_known = i128::from(cell.added) <= added && cell.subtracted <= subtracted;
             *by == me && Some(cell.opened) == opened && is_known
         };
-        (known + usize::from(theirs.iter().any(is_own)) == theirs.len()).then_some(())?;
+        (known == theirs.len() || known + 1 == theirs.len() && theirs.iter().any(is_own))
+            .then_some(())?;
         let Some((end, mine, added)) = raised else { return Some(false) };
         let len = varint_len(added << 1);
         (mine.subtracted == 0 && added < 1 << 63 && len == varint_len(mine.added << 1))

@@ -23,7 +23,8 @@ pub(crate) struct Notice {
     pub(crate) watchers: bool,
     /// Whether a key that becomes visible causes the event `new`.
     pub(crate) new_key: bool,
-    /// Whether any members may have come or gone. If not, the write has none that do, or names them.
+    /// Whether any members may have come or gone. If not, the write has none that do, or names
+    /// them.
     pub(crate) members: bool,
 }
 

@@ -19,6 +19,7 @@ mod history;
 mod keyspace;
 mod large_replies;
 mod listed_keys;
+mod lookahead;
 mod mark;
 mod memory_use;
 mod once;
@@ -58,6 +59,7 @@ use large_replies::LargeReplies;
 pub use large_replies::RECORD_HEAD_BYTES;
 pub(crate) use large_replies::{is_large_record, is_record_field};
 pub use listed_keys::{CHUNK_KEYS, ListedKey};
+pub use lookahead::Lookahead;
 pub(crate) use mark::Dirty;
 pub use memory_use::MemoryUse;
 pub(crate) use once::{

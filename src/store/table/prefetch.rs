@@ -28,7 +28,7 @@ pub(crate) fn load_entries<'s>(
         prefetch(entry);
         entries.push(entry);
     }
-    entries.iter().for_each(|entry| entry.state.load_box());
+    entries.iter().for_each(|entry| _ = entry.state.load_box());
     entries.iter().for_each(|entry| entry.load_state());
     entries
 }

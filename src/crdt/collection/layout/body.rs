@@ -9,8 +9,8 @@
 //! | | further dots in the same way |
 //! | | the value ([`super::value`]) |
 //!
-//! A body that would begin with two zeros is *bare*: it has only its value. That means that the first
-//! replica wrote the member when it created the collection.
+//! A body that would begin with two zeros is *bare*: it has only its value. That means that the
+//! first replica wrote the member when it created the collection.
 //!
 //! If this node has incremented the value since the last delta, the body may also hold the earlier
 //! value, the baseline. The value is then preceded by its length, and followed by the kind and the
@@ -319,7 +319,8 @@ impl<'a> RecordBody<'a> {
 
     /// Appends what replaces the dot of `new`'s replica, and returns the byte range of that dot.
     /// Returns `None` if there is none, or if another dot may have a say in the deadline once `new`
-    /// is the latest. `check` gets the replica of each dot, the bytes of its stamp, and whether it is the last.
+    /// is the latest. `check` gets the replica of each dot, the bytes of its stamp, and whether it
+    /// is the last.
     #[inline(always)]
     pub(in crate::collection) fn renew(
         self,

@@ -2,7 +2,7 @@
 //!
 //! | layout | for |
 //! |---|---|
-//! | [`packed`] | small collections: one block of [`record`]s, after a header with the causal context |
+//! | [`packed`] | small collections: one block of [`record`]s, after a header |
 //! | [`table`] | large ones: a hash table of such blocks |
 //! | [`chunked`] | long lists on a node without peers: a sequence of such blocks |
 //! | [`series`] | members for which a type has its own storage: the entries of a stream |

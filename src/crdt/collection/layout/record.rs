@@ -3,15 +3,16 @@
 //! | bytes | contents |
 //! |---|---|
 //! | 1, or 4 | length of what follows: one byte, or [`LONG`] and three bytes |
-//! | 1 or 4, then the name | length of the name, and the flag [`BARE`]; the name, which [`Packable::pack_name`] may have shortened |
+//! | 1 or 4 | length of the name, and the flag [`BARE`] |
+//! | | the name, which [`pack_name`](crate::Packable::pack_name) may have shortened |
 //! | | the dots and the value ([`body`]) |
 
-use super::body::{self, PackedHeader, RecordBody, tag_of};
+use super::body::{self, PackedDot, PackedHeader, RecordBody, tag_of};
 use super::value::PackedValue;
 use crate::collection::Value;
 use crate::collection::member::Member;
 use either::Either;
-use headcount_base::Name;
+use headcount_base::{Name, Stamp};
 use std::ops::Range;
 
 /// The first byte of a length that follows in three more bytes.
@@ -129,9 +130,9 @@ impl<'a> Iterator for PackedRecords<'a> {
 
 impl ExactSizeIterator for PackedRecords<'_> {}
 
-/// Appends a record to a packed collection. `name` is already packed by [`Packable::pack_name`], and
-/// `body` appends the body. Returns `None` if `body` does or if the record is too long. The caller
-/// must then discard the appended bytes.
+/// Appends a record to a packed collection. `name` is already packed by [`Packable::pack_name`],
+/// and `body` appends the body. Returns `None` if `body` does or if the record is too long. The
+/// caller must then discard the appended bytes.
 pub(in crate::collection) fn append_with<V: Value, R>(
     out: &mut Vec<u8>,
     name: &[u8],
@@ -152,6 +153,24 @@ pub(in crate::collection) fn append<V: Value>(
     append_up_to(max_len::<V>(), out, name, pack_name, |out| {
         body::append(out, member, baseline, header)
     })
+}
+
+/// Applies [`RecordBody::renew`] to the short record at `at` in a block. Returns the record's new
+/// length, and the byte range in the block that `out` has to replace.
+#[inline(always)]
+pub(super) fn renew(
+    block: &[u8],
+    at: usize,
+    out: &mut Vec<u8>,
+    new: (PackedDot, Stamp),
+    check: impl FnMut(u16, &[u8], bool) -> Option<()>,
+) -> Option<(u8, Range<usize>)> {
+    let (record, end) = (block[at] != LONG).then(|| PackedRecord::at(block, at))?;
+    let body = record.body();
+    let (old, body_at) = (body.renew(out, new, check)?, end - body.0.len());
+    let len =
+        u8::try_from(record.0.len() + out.len() - old.len()).ok().filter(|len| *len < LONG)?;
+    Some((len, body_at + old.start..body_at + old.end))
 }
 
 /// The maximum length of a record in a packed collection.

@@ -304,16 +304,17 @@ impl StateAndExtras {
         }
     }
 
-    /// Prefetches the box that holds the state, if there is one.
+    /// Prefetches the box that holds the state, and returns whether there is one.
     #[inline]
-    pub(crate) fn load_box(&self) {
+    pub(crate) fn load_box(&self) -> bool {
         match &self.0 {
-            StateStorage::Inline(_) => {}
+            StateStorage::Inline(_) => return false,
             StateStorage::WithDeadline(boxed) => prefetch(&**boxed),
             StateStorage::WithWindow(boxed) => prefetch(&**boxed),
             StateStorage::WithAll(boxed) => prefetch(&**boxed),
             StateStorage::WithSuperseded(boxed) => prefetch(&**boxed),
         }
+        true
     }
 
     /// Heap bytes of the box.

@@ -26,10 +26,9 @@ pub(in crate::collection) const REPLICAS_MAX: usize = 63;
 const REPLICAS: usize = FLAGS + 1;
 const STAMP_BYTES: usize = REPLICAS + 1;
 const CREATED: usize = STAMP_BYTES + 1;
-/// The offset of the position of the changed member, or of the first replica if no changes are reported.
+/// The offset of the position of the changed member, or of the first replica if no changes are
+/// reported.
 const CHANGED: usize = CREATED + 8;
-/// The offset of the first stamp of variable length.
-const STAMPS: usize = CHANGED + 1;
 
 /// The index of the local replica lies between the number of replicas and the length of the stamps.
 const COUNT_MASK: u8 = 0x3F;
@@ -51,9 +50,14 @@ fn layout(replicas: usize, by: usize, stamp_bytes: usize) -> [u8; 2] {
 }
 
 impl<V: Value> Packed<V> {
+    /// The offset of the first stamp of variable length. The positions in a sequence shift, so it
+    /// stores none.
+    const STAMPS: usize = CHANGED + !V::IS_SEQUENCE as usize;
+
     pub(in crate::collection) fn new(created: Stamp, is_tracked: bool) -> Packed<V> {
         let stamp_bytes = usize::from(is_tracked);
-        let mut block = SlimBytes::new(vec![0; CHANGED + 2 * stamp_bytes].into());
+        let mut block =
+            SlimBytes::new(vec![0; if is_tracked { Self::STAMPS + 1 } else { CHANGED }].into());
         block[REPLICAS..CREATED].copy_from_slice(&layout(0, NO_REPLICA, stamp_bytes));
         block[CREATED..CHANGED].copy_from_slice(&created.0.to_le_bytes());
         Packed { block, values: PhantomData }
@@ -77,7 +81,7 @@ impl<V: Value> Packed<V> {
     #[inline]
     pub(in crate::collection) fn drained(&self) -> Tag {
         match self.drained_by() < self.replica_count() {
-            true => Tag::new(self.stamp_at(STAMPS), self.replica(self.drained_by())),
+            true => Tag::new(self.stamp_at(Self::STAMPS), self.replica(self.drained_by())),
             false => Tag::default(),
         }
     }
@@ -94,20 +98,22 @@ impl<V: Value> Packed<V> {
     pub(in crate::collection) fn put_drained(&mut self, by: usize, upto: Stamp) {
         [self.block[REPLICAS], self.block[STAMP_BYTES]] =
             layout(self.replica_count(), by, self.stamp_bytes());
-        self.put_stamp(|_| STAMPS, upto);
+        self.put_stamp(|_| Self::STAMPS, upto);
     }
 
     /// The position of the only member that has changed since the last delta, if that is known. It
     /// spares a drain the search.
     #[inline(always)]
     pub(in crate::collection) fn only_changed(&self) -> Option<usize> {
-        usize::from(self.byte_at(CHANGED)).checked_sub(1).filter(|_| self.is_tracked())
+        usize::from(self.byte_at(CHANGED))
+            .checked_sub(1)
+            .filter(|_| self.is_tracked() && !V::IS_SEQUENCE)
     }
 
     /// Sets what [`Packed::only_changed`] returns.
     #[inline(always)]
     pub(in crate::collection) fn put_only_changed(&mut self, position: Option<usize>) {
-        if self.is_tracked() {
+        if self.is_tracked() && !V::IS_SEQUENCE {
             self.block[CHANGED] = position.map_or(0, |position| position as u8 + 1);
         }
     }
@@ -250,7 +256,8 @@ impl<V: Value> Packed<V> {
     #[inline(always)]
     fn replica_at(&self, index: usize) -> usize {
         let stamp_bytes = self.stamp_bytes();
-        CHANGED + stamp_bytes.min(1) + stamp_bytes + index * (2 + stamp_bytes)
+        let first = if stamp_bytes > 0 { Self::STAMPS + stamp_bytes } else { CHANGED };
+        first + index * (2 + stamp_bytes)
     }
 
     /// Reads a number of `len` bytes, at most 8.
@@ -306,7 +313,7 @@ impl<V: Value> Packed<V> {
 
     /// Gives the stamps this length, or the next one that holds them all.
     pub(in crate::collection) fn resize_stamps(&mut self, stamp_bytes: usize) {
-        let (drained, end) = (self.stamp_at(STAMPS), self.expiry_at());
+        let (drained, end) = (self.stamp_at(Self::STAMPS), self.expiry_at());
         let replicas: SmallVec<[([u8; 2], Stamp); 2]> = (0..self.replica_count())
             .map(|index| {
                 let at = self.replica_at(index);
@@ -314,9 +321,9 @@ impl<V: Value> Packed<V> {
             })
             .collect();
         let len = stamp_bytes + replicas.len() * (2 + stamp_bytes);
-        self.block.splice(STAMPS..end, &[0; (1 + REPLICAS_MAX) * (2 + ABSOLUTE)][..len]);
+        self.block.splice(Self::STAMPS..end, &[0; (1 + REPLICAS_MAX) * (2 + ABSOLUTE)][..len]);
         [_, self.block[STAMP_BYTES]] = layout(replicas.len(), self.drained_by(), stamp_bytes);
-        self.put_stamp(|_| STAMPS, drained);
+        self.put_stamp(|_| Self::STAMPS, drained);
         for (index, (replica, seen)) in replicas.into_iter().enumerate() {
             let at = self.replica_at(index);
             self.block[at..at + 2].copy_from_slice(&replica);

@@ -3,7 +3,7 @@
 #[cfg(doc)]
 use super::super::body::RecordBody;
 use super::super::body::{PackedDot, PackedHeader};
-use super::super::record::{self, LONG, PackedRecord, PackedRecords};
+use super::super::record::{self, PackedRecord, PackedRecords};
 use super::{BLOCK_BYTES_MAX, MEMBERS, Packed, SPARE};
 use crate::collection::{Member, Value};
 use headcount_base::{Scratch, Tag};
@@ -29,9 +29,9 @@ pub(in crate::collection) struct Upsert {
 }
 
 impl<V: Value> Packed<V> {
-    /// Adds or changes a member, and returns its position if its record has changed. `edit` gets the member
-    /// and whether it exists. If `edit` returns `None` or the result cannot be packed, the error is
-    /// the edited member, and the records are unchanged.
+    /// Adds or changes a member, and returns its position if its record has changed. `edit` gets
+    /// the member and whether it exists. If `edit` returns `None` or the result cannot be packed,
+    /// the error is the edited member, and the records are unchanged.
     #[inline]
     pub(in crate::collection) fn upsert(
         &mut self,
@@ -143,16 +143,12 @@ impl<V: Value> Packed<V> {
         mut check: impl FnMut(&Self, u16, &[u8], bool) -> Option<()>,
     ) -> Option<usize> {
         (self.next_expiry_ms()? <= new.expiry.at_ms?).then_some(())?;
-        let Found { record, span, position } = self.locate(name).ok()?;
-        let (body, mut dot) = (record.body(), Scratch::new());
-        let old = body.renew(&mut dot, (new, self.created()), |by, stamp, is_last| {
-            check(self, by, stamp, is_last)
-        })?;
-        let len = u8::try_from(span.len() - 1 + dot.len() - old.len()).ok();
-        let (len, body_at) = (len.filter(|len| *len < LONG)?, span.end - body.0.len());
-        (self.block[span.start] != LONG).then_some(())?;
+        let (Found { span, position, .. }, mut dot) = (self.locate(name).ok()?, Scratch::new());
+        let check = |by, stamp: &[u8], is_last| check(self, by, stamp, is_last);
+        let (len, old) =
+            record::renew(&self.block, span.start, &mut dot, (new, self.created()), check)?;
         self.block[span.start] = len;
-        self.put_record(Ok(body_at + old.start..body_at + old.end), &dot);
+        self.put_record(Ok(old), &dot);
         Some(position)
     }
 

@@ -2,14 +2,14 @@
 //! hashes. Each [`record`] in a block is preceded by a *mark*: eight other bits of the hash, which
 //! spare a search most comparisons of names.
 
-use super::super::body::{self, PackedHeader};
+use super::super::body::{self, PackedDot, PackedHeader};
 use super::super::record::{self, PackedRecord, part_at};
 use super::super::{PackedValue, Unpacker};
 use crate::collection::Value;
 use crate::collection::member::Member;
 use either::Either::{self, Left, Right};
 use headcount_base::hash::hash_name;
-use headcount_base::{Name, Scratch, SlimBox, SlimBytes, prefetch};
+use headcount_base::{Name, Scratch, SlimBox, SlimBytes, Stamp, prefetch};
 use std::borrow::Cow;
 use std::ops::Range;
 
@@ -217,6 +217,24 @@ impl<V: Value> MemberBlock<V> {
             Some(record) => self.records.append(&record),
             None => self.join_others(vec![Unpacked { name: Name::from_slice(name), member }]),
         }
+    }
+
+    /// Implements [`MemberTable::replace_dot`](super::MemberTable::replace_dot).
+    #[inline]
+    pub(super) fn replace_dot(
+        &mut self,
+        position: &BlockPosition,
+        new: PackedDot,
+        base: Stamp,
+    ) -> Option<()> {
+        let BlockPosition::Record(span) = position else { return None };
+        let mut dot = Scratch::new();
+        let edit =
+            record::renew(&self.records, span.start + 1, &mut dot, (new, base), |_, _, _| Some(()));
+        let (len, old) = edit?;
+        self.records[span.start + 1] = len;
+        self.records.splice(old, &dot);
+        Some(())
     }
 
     /// Replaces a record by one of the same name, which begins with its length.

@@ -14,7 +14,8 @@ mod stamps;
 
 use super::super::Value;
 use super::super::member::Member;
-use super::body::PackedHeader;
+use super::body::{PackedDot, PackedHeader};
+use crate::collection::dots::Dot;
 pub(crate) use block::MemberRef;
 use block::{BlockPosition, MemberBlock};
 use headcount_base::chunks::Chunks;
@@ -161,6 +162,27 @@ impl<V: Value> MemberTable<V> {
         let block = &mut self.blocks[block];
         block.put(&position, hash, name, member, &mut self.header);
         self.longest = self.longest.max(block.len());
+    }
+
+    /// Gives the member at a location the dot `new` in place of that of its replica, by
+    /// [`RecordBody::renew`](super::body::RecordBody::renew). Returns `None` if nothing has
+    /// changed.
+    #[inline]
+    pub(in crate::collection) fn replace_dot(
+        &mut self,
+        location: &TableLocation,
+        new: Dot,
+    ) -> Option<()> {
+        let by = self.header.index_of(new.replica).filter(|_| self.header.replicas.len() < 0x80)?;
+        let dot = PackedDot { by, stamp: new.stamp, expiry: new.expiry() };
+        self.blocks.get_mut(location.block)?.replace_dot(
+            &location.position,
+            dot,
+            self.header.base,
+        )?;
+        self.bounds.iter_mut().for_each(|bounds| bounds.include(new.tag()));
+        self.note_written(location.block);
+        Some(())
     }
 
     pub(crate) fn remove(&mut self, location: &TableLocation) {

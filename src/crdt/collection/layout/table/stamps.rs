@@ -32,11 +32,14 @@ impl StampBounds {
     }
 
     fn extend<V: Value>(&mut self, member: &Member<V>) {
-        for Tag { stamp, replica } in member.deletable_dots() {
-            let (first, last) = self.writers.get_or_insert_with(replica, || (stamp, stamp));
-            (*first, *last) = (stamp.min(*first), stamp.max(*last));
-            self.latest = self.latest.max(stamp);
-        }
+        member.deletable_dots().for_each(|tag| self.include(tag));
+    }
+
+    #[inline]
+    pub(super) fn include(&mut self, Tag { stamp, replica }: Tag) {
+        let (first, last) = self.writers.get_or_insert_with(replica, || (stamp, stamp));
+        (*first, *last) = (stamp.min(*first), stamp.max(*last));
+        self.latest = self.latest.max(stamp);
     }
 
     /// The times of the dots that `vector` may not cover.

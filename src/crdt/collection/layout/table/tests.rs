@@ -1,7 +1,7 @@
 use super::*;
 use crate::Expiry;
 use crate::Field;
-use crate::collection::dots::{Dot, DotState};
+use crate::collection::dots::DotState;
 use headcount_base::{Replica, Stamp};
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
