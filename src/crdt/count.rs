@@ -47,6 +47,15 @@ impl Count {
         cells.fold(self.created.max(self.deadline.tag().stamp).max(self.id.stamp), Stamp::max)
     }
 
+    /// Leaves out the cells of all other replicas, if this one has a cell. Returns whether it has.
+    #[inline]
+    pub fn keep_only(&mut self, replica: Replica) -> bool {
+        let Some(own) = self.cells.iter().position(|(by, _)| *by == replica) else { return false };
+        self.cells.swap(0, own);
+        self.cells.truncate(1);
+        true
+    }
+
     /// Leaves out the cells of all but the `active` replicas, if there are several. This is for a
     /// delta in which this node has only incremented after the stamp `since`. A key with a deadline
     /// stays whole, because it may have expired on a peer.

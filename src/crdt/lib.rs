@@ -71,6 +71,7 @@ pub use counter_cell::CounterCell;
 pub use deadline::DeadlineRegister;
 pub use delivered::{DeliveredWrites, MissingWrites};
 pub use due::{Due, Postponed};
+pub(crate) use field::LoneCount;
 pub use field::{Field, Hash};
 pub use float_cell::FloatCell;
 pub use fold::{Fold, FoldChange, FoldStep, Received, RetiredWriters};

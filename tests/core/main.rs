@@ -14,6 +14,7 @@ mod flushing;
 mod folding;
 mod forwarded_writes;
 mod hand_over;
+mod heartbeats;
 mod journal;
 mod large_copies;
 mod large_deletions;

@@ -3,7 +3,7 @@
 use crate::store_replication::mesh::{Mesh, START_MS};
 use headcount_base::Replica;
 use headcount_crdt::Deadline;
-use headcount_store::{ChangeHistory, KeyRef, Keys, Keyspace, Mode};
+use headcount_store::{ChangeHistory, End, KeyRef, Keys, Keyspace, Missing, Mode};
 
 /// What MEMORY USAGE counts for an entry with a short name, besides the heap bytes of its state.
 const ENTRY_BYTES: usize = 56;
@@ -85,4 +85,38 @@ fn a_counter_that_three_nodes_increment_takes_32_bytes_on_the_heap() {
     assert_eq!(heap_bytes(&mut mesh), [32, 48, 32]);
     let mut keys = mesh.nodes[1].open(key(), Mode::Shared, mesh.now_ms);
     assert_eq!(keys.add(key(), -1), Ok(14_999));
+}
+
+/// Returns what MEMORY USAGE reports after some writes of a node with a log and without peers.
+fn bytes_after(first: impl Fn(&mut Keys<'_>), second: impl Fn(&mut Keys<'_>)) -> usize {
+    let keyspace = Keyspace::new(1, Replica { node: 1, epoch: 1 }, ChangeHistory::Logged, START_MS);
+    keyspace.note_unshared();
+    first(&mut keyspace.open(key(), Mode::Exclusive, START_MS));
+    let mut keys = keyspace.open(key(), Mode::Exclusive, START_MS + 1000);
+    second(&mut keys);
+    keys.memory_bytes(key()).ok().flatten().expect("a key")
+}
+
+#[test]
+fn a_number_that_gets_a_fraction_stays_small() {
+    let bytes = bytes_after(
+        |keys| _ = keys.set_string(key(), b"1000000", Deadline::Clear),
+        |keys| assert!(keys.move_number_to(key(), b"1000000.5").is_ok()),
+    );
+    assert!(bytes <= ENTRY_BYTES + 16, "{bytes} bytes");
+}
+
+#[test]
+fn replacing_an_element_of_a_short_list_adds_few_bytes() {
+    let push = |keys: &mut Keys<'_>| {
+        let pushed = keys.edit_list(key(), Missing::Create, |list| {
+            (0..5).for_each(|_| list.push(End::Right, b"before"));
+        });
+        assert!(pushed.is_ok());
+    };
+    let set = |keys: &mut Keys<'_>| {
+        assert!(keys.edit_list(key(), Missing::Skip, |list| list.set(1, b"behind")).is_ok());
+    };
+    let (before, after) = (bytes_after(push, |_| {}), bytes_after(push, set));
+    assert!(after <= before + 16, "{before} bytes, then {after}");
 }

@@ -99,6 +99,19 @@ fn the_store_and_replication_read_no_clock_and_do_not_sleep() {
 }
 
 #[test]
+fn layouts_know_nothing_of_writes_and_merges() {
+    let names = ["Collection", "CollectionDelta", "Compact", "Write", "Tombstones", "merge"];
+    holds(&uses_of(&names, "src/crdt/collection/layout"));
+}
+
+#[test]
+fn commands_know_no_layout() {
+    for folder in ["src/store/access", "src/command"] {
+        holds(&uses_of(&["Packed", "Chunked", "LongList", "MemberTable"], folder));
+    }
+}
+
+#[test]
 fn unsafe_code_stands_where_it_is_allowed() {
     holds(&rules::unsafe_code(UNSAFE, &files("src")));
 }
@@ -190,6 +203,22 @@ fn drawn_layers<'t>(text: &'t str, heading: &str) -> Vec<Vec<&'t str>> {
     let rows = block.lines().filter_map(|line| line.split_once('│'));
     let names = rows.map(|(names, _)| names.split(',').map(str::trim).collect::<Vec<_>>());
     names.filter(|names| *names != [""]).collect()
+}
+
+/// Returns the places where the code below a folder has one of the names, apart from its tests.
+fn uses_of(names: &[&str], folder: &str) -> Vec<String> {
+    let mut found = Vec::new();
+    for File { path, text } in files(folder) {
+        let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
+        for token in source::tokens(code) {
+            if let source::Kind::Word(name) = token.kind
+                && names.contains(&name)
+            {
+                found.push(format!("{folder}/{path}:{}: {name}", token.line));
+            }
+        }
+    }
+    found
 }
 
 fn holds(wrong: &[String]) {

@@ -7,7 +7,7 @@ use super::member::Member;
 use super::tracking::DotRange;
 use super::wire::{CollectionHead, encode_member};
 use super::{Collection, CollectionDelta, Compact, Packed};
-use crate::field::LoneCount;
+use crate::LoneCount;
 use crate::wire::Encoder;
 use crate::{Field, LocalContribution, PlainCell, Write};
 use headcount_base::{Replica, Stamp, Tag, prefetch};

@@ -8,7 +8,7 @@ use super::layout::record;
 use super::layout::table::{MemberRef, MemberTable};
 use super::tracking::DotRange;
 use super::{Member, Packed};
-use crate::field::LoneCount;
+use crate::LoneCount;
 use crate::packed_field::Increment;
 use crate::wire::Encoder;
 use crate::{Field, PlainCell, Write};

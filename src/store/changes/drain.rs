@@ -390,10 +390,8 @@ impl Entry {
                 return members.finish_delta();
             }
             if let Some(mut count) = self.count(me) {
-                if omits_others && let Some(own) = count.cells.iter().position(|it| it.0 == me) {
-                    count.cells.swap(0, own);
-                    count.cells.truncate(1);
-                } else if is_partial && !active.is_empty() {
+                let has_only_own = omits_others && count.keep_only(me);
+                if !has_only_own && is_partial && !active.is_empty() {
                     count.omit_inactive(active, since);
                 }
                 return sink(&self.name, &Delta::Count(&count));

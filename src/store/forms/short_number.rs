@@ -188,7 +188,8 @@ mod tests {
 
     #[test]
     fn other_numbers_keep_their_general_form() {
-        for (base, by) in [("3.0", "1"), ("+3", "1"), ("1e3", "1"), ("1", "1e-10"), ("1", "1e15")] {
+        let (tiny, huge) = ("0.0000000001", "1000000000000000");
+        for (base, by) in [("3.0", "1"), ("+3", "1"), ("1e3", "1"), ("1", tiny), ("1", huge)] {
             assert!(ShortNumber::of(&counter(Some(base), &[by]), ME).is_none(), "{base} {by}");
         }
     }

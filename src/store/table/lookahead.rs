@@ -36,7 +36,10 @@ impl<'k> Lookahead<'k> {
     /// Precedes the merge of the key with this index. The caller holds no shard.
     #[inline]
     pub fn advance(&mut self, at: usize) {
-        if at % AT_ONCE == 0 && (at == 0 || self.shards.is_empty()) && self.hashes.len() > 1 {
+        if at.is_multiple_of(AT_ONCE)
+            && (at == 0 || self.shards.is_empty())
+            && self.hashes.len() > 1
+        {
             let end = self.hashes.len().min(at + AT_ONCE);
             self.keyspace.prefetch(self.db, &self.hashes[at..end], false);
         }
