@@ -2,6 +2,7 @@
 //! which here includes the other nodes, the network, and all tests that run at the same time.
 #![allow(unsafe_code)]
 
+use headcount_base::Scratch;
 use mimalloc::MiMalloc;
 use std::alloc::{GlobalAlloc, Layout};
 use std::cell::Cell;
@@ -21,8 +22,12 @@ thread_local! {
 impl Account {
     /// Charges the account with what `work` allocates, less what it frees.
     pub fn charge<R>(&mut self, work: impl FnOnce() -> R) -> R {
+        // The nodes share a thread, so none may inherit the buffer that a thread keeps.
+        let free_scratch = || drop(std::mem::take(&mut *Scratch::new()));
+        free_scratch();
         CURRENT.set(*self);
         let result = work();
+        free_scratch();
         *self = CURRENT.get();
         result
     }

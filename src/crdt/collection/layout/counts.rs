@@ -13,8 +13,8 @@ use std::ops::Range;
 type ShortRecord = [u8; LONG as usize];
 pub(in crate::collection) const ROOM: ShortRecord = [0; LONG as usize];
 
-/// The dot and the counter cell of one replica, in a field that has no deadline and consists of an
-/// integer cell for each of its dots.
+/// The dot and the counter cell of one replica, in a field that has no deadline and consists of
+/// integer cells. Each dot has a cell; the sum of folded writers has no dot.
 pub(in crate::collection) struct PackedCount {
     pub(in crate::collection) dot: PackedDot,
     pub(in crate::collection) cell: PlainCell,
@@ -40,7 +40,7 @@ impl PackedRecord<'_> {
             writers += 1;
         }
         let mut cells = PackedCells::of(body.value_after(&dots), base)?;
-        (usize::from(cells.left) == writers).then_some(())?;
+        (usize::from(cells.left) >= writers).then_some(())?;
         let ((dot, stamp), (_, cell, sums)) = (own?, cells.find(|(index, ..)| *index == by)?);
         let value_at = dots_end + usize::from(body.has_baseline());
         let sums = value_at + sums.start..value_at + sums.end;
