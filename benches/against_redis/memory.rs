@@ -36,6 +36,8 @@ impl Case {
 }
 
 const SESSION: &[&str] = &["SET", "key:#", "abcdefghijklmnop", "EX", "1800"];
+const NUMBER: &[&str] = &["SET", "key:#", "1000000"];
+const LIST: &[&str] = &["RPUSH", "l:#", "a", "b", "c", "d", "e"];
 const COUNTS: &[&str] = &["HSET", "h:#", "f1", "1", "f2", "2", "f3", "3", "f4", "4", "f5", "5"];
 const FIELDS: &[&str] =
     &["HSET", "h:#", "f1", "v1", "f2", "v2", "f3", "v3", "f4", "v4", "f5", "v5"];
@@ -60,6 +62,7 @@ const ENTRY_OF_MANY: &[&str] =
 const CASES: &[Case] = &[
     Case::new("counters at 1 (Redis shares small integers)", &["INCR", "key:#"]),
     Case::new("counters beyond 10,000", &["INCRBY", "key:#", "1000000"]),
+    Case::new("numbers after INCRBYFLOAT", NUMBER).then(&["INCRBYFLOAT", "key:#", "0.5"]),
     Case::new("strings of 16 bytes", &["SET", "key:#", "abcdefghijklmnop"]),
     Case::new("strings of 16 bytes with an expiry time", SESSION),
     Case::new("hashes of 5 fields", FIELDS),
@@ -70,7 +73,8 @@ const CASES: &[Case] = &[
     Case::new("sorted sets of 5 members", SCORES),
     Case::new("sorted sets of 5 after ZINCRBY", SCORES).then(&["ZINCRBY", "z:#", "1", "a"]),
     Case::new("sorted sets of 10 members", MORE_SCORES),
-    Case::new("lists of 5 elements", &["RPUSH", "l:#", "a", "b", "c", "d", "e"]),
+    Case::new("lists of 5 elements", LIST),
+    Case::new("lists of 5 after LSET", LIST).then(&["LSET", "l:#", "1", "x"]),
     Case::new("streams of 10 entries", ENTRY_OF_MANY).times(10),
     Case::new("HyperLogLogs of 10 elements", ELEMENTS),
     Case::new("members of one set", &["SADD", "set", "member:#"]),

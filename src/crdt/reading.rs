@@ -243,7 +243,9 @@ impl<'a> StringParts<'a> {
             Some(Visible::Bytes(string)) => {
                 (StringParts::number_of(string)?, *string == to_formatted)
             }
-            Some(Visible::Composed(string)) => (StringParts::number_of(string)?, true),
+            Some(Visible::Composed(string)) => {
+                (StringParts::number_of(string)?, *string == to_formatted)
+            }
         };
         Some((to - &from, is_shown))
     }

@@ -3,7 +3,8 @@
 use headcount_base::{Replica, Stamp, Tag};
 use headcount_crdt::wire::{Decoder, Encoder};
 use headcount_crdt::{
-    Compact, DeadlineRegister, DecodedState, Delta, MemberDeadline, MembersDelta, Tombstones, Write,
+    Compact, DeadlineRegister, DecodedState, Delta, MemberDeadline, Members, MembersDelta,
+    Tombstones, Write,
 };
 use proptest::prelude::*;
 use std::collections::{BTreeMap, VecDeque};
@@ -49,7 +50,7 @@ struct Nodes {
 }
 
 fn replica(node: usize) -> Replica {
-    Replica { node: node as u64 + 1, epoch: 1 }
+    Replica { node: node as u32 + 1, epoch: 1 }
 }
 
 fn assert_same(one: &Compact<()>, other: &Compact<()>) {

@@ -13,6 +13,7 @@ mod drains;
 mod flushing;
 mod folding;
 mod forwarded_writes;
+mod fractions;
 mod hand_over;
 mod heartbeats;
 mod journal;

@@ -5,12 +5,12 @@ use super::form::{Form, FormContext};
 use headcount_base::codec::{Reader, put_signed, put_varint};
 use headcount_base::decimal::Decimal;
 use headcount_base::{Replica, Scratch, Stamp, Tag};
-use headcount_crdt::{Counter, LocalFloat, StringValue};
+use headcount_crdt::{Counter, LocalFloat, StringParts, StringValue};
 
 const BYTES: usize = 15;
 /// The highest number of digits after the point.
 const PLACES_MAX: u8 = 9;
-/// The bound of the digits. Redis shows all digits of such a number, so nothing is rounded.
+/// The bound of the digits. It keeps their sums within 64 bits.
 const DIGITS_END: u64 = 10u64.pow(15);
 /// What a number that was never set has in place of the places of its base.
 const NO_BASE: u8 = 15;
@@ -93,7 +93,9 @@ impl ShortNumber {
     /// Packs a counter that only `writer` has written, if this form can hold it.
     pub(crate) fn of(counter: &Counter, writer: Replica) -> Option<ShortNumber> {
         let (created, own) = (counter.created(), counter.own(writer).float?);
-        let base = counter.base().get().map(|(_, string)| Scaled::parse(string));
+        // Increments add to the base as a long double shows it, which may have more digits.
+        let is_exact = |string| StringParts::number_of(string) == Decimal::parse(string);
+        let base = counter.base().get().map(|(_, it)| Scaled::parse(it).filter(|_| is_exact(it)));
         let number = Parts {
             base: base.map_or(Some(None), |base| base.map(Some))?,
             opened: [own.opened.ms().checked_sub(created.ms())?, own.opened.count()],
