@@ -100,7 +100,7 @@ fn bytes_after(first: impl Fn(&mut Keys<'_>), second: impl Fn(&mut Keys<'_>)) ->
 #[test]
 fn a_number_that_gets_a_fraction_stays_small() {
     let bytes = bytes_after(
-        |keys| _ = keys.set_string(key(), b"1000000", Deadline::Clear),
+        |keys| keys.set_string(key(), b"1000000", Deadline::Clear),
         |keys| assert!(keys.move_number_to(key(), "1000000.5").is_ok()),
     );
     assert!(bytes <= ENTRY_BYTES + 16, "{bytes} bytes");
