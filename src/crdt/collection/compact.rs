@@ -98,6 +98,14 @@ impl<V: Value> Compact<V> {
         }
     }
 
+    /// Gives a member that this replica has written a value, which is packed as kind 0, and a
+    /// deadline. Returns `None` if that needs [`Compact::change`], which has the same result.
+    #[inline]
+    pub fn overwrite(&mut self, write: &Write, name: &[u8], new: (&[u8], u64)) -> Option<()> {
+        let Compact::Packed(packed) = self else { return None };
+        packed.overwrite(write, name, new)
+    }
+
     /// Removes a member. Returns true if it existed.
     pub fn remove(&mut self, name: &[u8], tombstones: Tombstones) -> bool {
         match self {

@@ -1,10 +1,14 @@
 //! Local writes to a packed collection, in place.
 
-use super::layout::packed::{BLOCK_BYTES_MAX, LOGGED, ONE_REMOVAL, REMOVALS, REWRITTEN, Upsert};
+use super::layout::body::PackedDot;
+use super::layout::packed::{
+    BLOCK_BYTES_MAX, Found, LOGGED, ONE_REMOVAL, REMOVALS, REWRITTEN, Upsert,
+};
+use super::layout::record;
 use super::packed_deltas::is_changed;
 use super::{MemberDeadline, MemberRemoval, Packed, Sequence, Value};
 use crate::{LocalContribution, Tombstones, Write};
-use headcount_base::{Replica, Stamp};
+use headcount_base::{Replica, Scratch, Stamp};
 
 impl<V: Value> Packed<V> {
     /// Whether the write can be tried in place. [`Packed::change`] may still find that the member
@@ -36,6 +40,32 @@ impl<V: Value> Packed<V> {
         let position = upserted.map_err(|member| member.value)?;
         me.inspect(|me| self.note_written(*me, write.stamp(), position));
         Ok(is_new)
+    }
+
+    /// Implements [`Compact::overwrite`](super::Compact::overwrite).
+    #[inline]
+    pub(super) fn overwrite(
+        &mut self,
+        write: &Write,
+        name: &[u8],
+        (bytes, at_ms): (&[u8], u64),
+    ) -> Option<()> {
+        let me = self.known_writer(write)?;
+        let Found { record, span, position } = self.locate(name).ok()?;
+        let body = Some(record.body()).filter(|it| it.value().kind == 0 && !it.has_baseline())?;
+        let before = self.expiry_of(record);
+        let expiry = MemberDeadline::Set(Some(at_ms)).after::<V>(write, before, false);
+        let dot = PackedDot { by: me as u16, stamp: write.stamp(), expiry };
+        let mut changed = Scratch::new();
+        record::append_with::<V, _>(&mut changed, name, |out| {
+            body.append_dots_with(out, dot, self.created())?;
+            out.extend_from_slice(bytes);
+            Some(())
+        })?;
+        self.put_record(Ok(span), &changed);
+        self.note_deadline(Some(at_ms));
+        self.note_written(me, write.stamp(), Some(position));
+        Some(())
     }
 
     /// Prepares the header for a write, and returns the index of its replica. Returns `None` if the

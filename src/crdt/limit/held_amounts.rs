@@ -55,7 +55,7 @@ impl HeldAmounts {
     }
 
     /// Creates a window with the buckets that [`HeldAmounts::added`] has returned.
-    pub fn window(tag: Tag, buckets: Vec<u8>) -> HeldAmounts {
+    fn window(tag: Tag, buckets: Vec<u8>) -> HeldAmounts {
         HeldAmounts { tag, is_window: true, buckets: buckets.into() }
     }
 

@@ -1,10 +1,10 @@
 //! Reads a limit, whatever its layout.
 
 use super::{HeldAmounts, LimitHolder};
-use crate::{MembersView, Packed};
+use crate::{MembersView, Packed, Write};
 use either::{Left, Right};
+use headcount_base::Name;
 use headcount_base::limit::{LimitUsage, Reservation};
-use headcount_base::{Name, Replica};
 
 /// The reservations of all holders of a packed limit.
 fn reservations(limit: &Packed<HeldAmounts>) -> impl Iterator<Item = Reservation> {
@@ -46,21 +46,25 @@ impl MembersView<'_, HeldAmounts> {
         }
     }
 
-    /// The name of a replica's window; `None` if it has none yet.
-    pub fn window_of(&self, replica: Replica) -> Option<Name> {
+    /// The name of the writing replica's window, and the window's buckets and deadline once the
+    /// reservation is added; `None` if the replica has no window yet.
+    pub fn window_with(
+        &self,
+        reservation: Reservation,
+        write: &Write,
+    ) -> Option<(Name, (Vec<u8>, u64))> {
+        let added = |buckets: &[u8]| HeldAmounts::added(buckets, reservation, write.now_ms);
         match self.either() {
-            Left(packed) => packed
-                .iter()
-                .find(|it| LimitHolder::is_window_of(it, replica))
-                .map(Name::from_slice),
-            Right(full) => full.index().window_of(replica).cloned(),
+            Left(packed) => {
+                let mut holders = packed.values();
+                let (name, taken) =
+                    holders.find(|(name, _)| LimitHolder::is_window_of(name, write.replica()))?;
+                Some((Name::from_slice(name), added(HeldAmounts::packed_buckets(taken))))
+            }
+            Right(full) => {
+                let name = full.index().window_of(write.replica())?;
+                Some((name.clone(), added(full.get(name)?.buckets())))
+            }
         }
-    }
-
-    /// The buckets and the deadline of a window once the reservation is added.
-    pub fn added(&self, window: &[u8], reservation: Reservation, now_ms: u64) -> (Vec<u8>, u64) {
-        let known = self.either().either(|it| it.value(window).map(Left), |it| it.value(window));
-        let buckets = known.map(|it| it.either(HeldAmounts::packed_buckets, HeldAmounts::buckets));
-        HeldAmounts::added(buckets.unwrap_or_default(), reservation, now_ms)
     }
 }

@@ -7,7 +7,7 @@ use crate::fold_cell::FoldCell;
 use crate::{LocalContribution, Mergeable, ReplicaMap};
 use headcount_base::Stamp;
 
-/// Implements [`Counting::fold_change`].
+/// Implements [`Counting::fold_change`](crate::Counting::fold_change).
 pub(super) fn change_of(score: &Score, change: FoldChange<'_>, other: &Score) -> Option<Score> {
     let cells = change.of(&score.shares(cells_of), &other.shares(cells_of));
     let part = (!cells.is_empty()).then(|| Score::of(shares_of(&cells)))?;

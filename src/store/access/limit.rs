@@ -106,23 +106,22 @@ impl LimitEdit<'_> {
     /// Adds the reservation of an unnamed request to this replica's window.
     fn add(&mut self, reservation: Reservation) {
         let Write { now_ms, tag, .. } = self.write;
-        let view = self.view();
-        let name = view.window_of(tag.replica).unwrap_or_else(|| {
-            LimitHolder::Window { replica: tag.replica, opened: tag.stamp }.to_name()
+        let known = self.view().window_with(reservation, &self.write);
+        let (name, (buckets, expires_at_ms)) = known.unwrap_or_else(|| {
+            let holder = LimitHolder::Window { replica: tag.replica, opened: tag.stamp };
+            (holder.to_name(), HeldAmounts::added(&[], reservation, now_ms))
         });
-        let (buckets, expires_at_ms) = view.added(&name, reservation, now_ms);
-        drop(view);
         let deadline = MemberDeadline::Set(Some(expires_at_ms));
+        let add = |taken: &mut HeldAmounts| taken.add(tag, reservation, now_ms);
         self.changed = true;
         match &mut self.target {
-            EditTarget::Members(limit) => limit.change(&self.write, &name, deadline, |taken| {
-                *taken = HeldAmounts::window(tag, buckets);
-            }),
-            EditTarget::Whole(key) => {
-                let add = |taken: &mut HeldAmounts| taken.add(tag, reservation, now_ms);
-                key.change_member(&self.write, &name, deadline, add)
+            EditTarget::Members(limit) => {
+                if limit.overwrite(&self.write, &name, (&buckets, expires_at_ms)).is_none() {
+                    limit.change(&self.write, &name, deadline, add);
+                }
             }
-        };
+            EditTarget::Whole(key) => _ = key.change_member(&self.write, &name, deadline, add),
+        }
     }
 
     /// Replaces the reservation of a name. The name stays in the limit until the old reservation

@@ -20,7 +20,7 @@ pub(in crate::collection) const LONG: u8 = u8::MAX;
 /// The flag in the length of a short name that says that the record leaves out its only dot: the
 /// first replica wrote the member when it created the collection.
 const BARE: u8 = 0x80;
-/// The maximum length of a record of a type that sets [`Packable::PACKS_LONG_MEMBERS`].
+/// The maximum length of a record of a type that sets `Packable::PACKS_LONG_MEMBERS`.
 const LONG_MAX: usize = 15 << 20;
 /// The maximum length of a name in a record.
 const NAME_MAX: usize = 1 << 10;
@@ -89,7 +89,7 @@ impl<'a> PackedRecord<'a> {
         is_alike && known == name
     }
 
-    /// The member's name, with the parts restored that [`Packable::pack_name`] has left out.
+    /// The member's name, with the parts restored that `Packable::pack_name` has left out.
     pub(crate) fn full_name<V: Value>(&self, header: &PackedHeader) -> Either<&'a [u8], Name> {
         V::unpack_name(self.name(), || self.body().latest(header))
     }
@@ -130,7 +130,7 @@ impl<'a> Iterator for PackedRecords<'a> {
 
 impl ExactSizeIterator for PackedRecords<'_> {}
 
-/// Appends a record to a packed collection. `name` is already packed by [`Packable::pack_name`],
+/// Appends a record to a packed collection. `name` is already packed by `Packable::pack_name`,
 /// and `body` appends the body. Returns `None` if `body` does or if the record is too long. The
 /// caller must then discard the appended bytes.
 pub(in crate::collection) fn append_with<V: Value, R>(

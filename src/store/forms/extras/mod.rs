@@ -46,7 +46,7 @@ impl CompactId {
 /// The replica that wrote the deadline of a compact form.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum DeadlineWriter {
-    /// The deadline was written by the replica that [`Entry::writer`] returns.
+    /// The deadline was written by the replica that `Entry::writer` returns.
     #[default]
     Writer,
     Me,
@@ -60,7 +60,7 @@ struct StampedDeadline {
     stamp: Stamp,
 }
 
-/// The GC epochs of an entry's tombstones: see [`Entry::noted`] and [`Entry::renewed`].
+/// The GC epochs of an entry's tombstones: see `Entry::noted` and `Entry::renewed`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct TombstoneEpochs {
     noted: u32,
