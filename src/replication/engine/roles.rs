@@ -29,7 +29,7 @@ impl Roles {
         self.succession.is_wanted
     }
 
-    /// Whether a primary may count on this node to confirm its probes.
+    /// Whether this node can confirm the probes of a primary.
     pub fn has_vote(&self) -> bool {
         self.quorum.follower.is_some()
     }

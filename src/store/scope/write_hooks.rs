@@ -8,7 +8,7 @@ use crate::table::{Keyspace, NotedKey, Recording, RemovalMarker};
 use headcount_crdt::Kind;
 
 /// What has to be remembered from before a write, until [`WriteHooks::finish`]: the key if the
-/// recorder hears of it, and whether it had members.
+/// recorder is notified of it, and whether it had members.
 pub(super) struct WriteHooks<'a>(Option<(NotedKey<'a>, bool)>);
 
 impl<'a> WriteHooks<'a> {
@@ -79,7 +79,7 @@ impl<'a> MemberHooks<'a> {
     }
 }
 
-/// The recorder does not hear of its own writes.
+/// The recorder is not notified of its own writes.
 #[inline(always)]
 fn noted<'a>(recording: &'a Recording, key: &KeyRef<'a>, author: Author) -> Option<NotedKey<'a>> {
     recording.noted(key).filter(|_| author.client != Author::RECORDER.client)
