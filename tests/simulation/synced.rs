@@ -35,6 +35,15 @@ fn reads_have_the_writes_of_both_groups_while_keys_move() {
     for_all_seeds(|seed| play(seed, WITH_GROUPS));
 }
 
+/// The sets are large and busy, so each anti-entropy round takes seconds. Two batches overflow the
+/// window.
+#[test]
+fn reads_recover_although_rounds_are_slow() {
+    for seed in [740_002, 740_011, 740_020] {
+        assert_eq!(play(seed, WITH_GROUPS), Ok(()), "{seed}");
+    }
+}
+
 #[test]
 fn every_invoice_equals_the_ledger() {
     for_all_seeds(metering::play);

@@ -10,7 +10,7 @@ use crate::peers::PeerState;
 use crate::status::Health;
 use crate::versions::VersionReports;
 use crate::wire::{MemberState, Service, VersionVector};
-use headcount_base::NodeId;
+use headcount_base::{MonoMs, NodeId};
 use headcount_store::Keyspace;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -26,7 +26,7 @@ impl ReplicationEngine {
         self.moves.check_for_foreign_keys(keyspace);
         self.review_hand_overs();
         self.collect(keyspace, now);
-        self.trim_batch_log(keyspace);
+        self.trim_batch_log(keyspace, now);
         let ReplicationEngine { identity, versions, view, peers, .. } = self;
         let reports = VersionReports { identity, versions, view, peers };
         self.recent_merges.discard_confirmed(|within| reports.all_hold(within));
@@ -104,7 +104,7 @@ impl ReplicationEngine {
     }
 
     /// Drops the batches that all members have, and the oldest ones beyond the window.
-    pub(super) fn trim_batch_log(&mut self, keyspace: &Keyspace) {
+    pub(super) fn trim_batch_log(&mut self, keyspace: &Keyspace, now: Now) {
         let me = self.me();
         let mut possible_ends = Vec::new();
         for entry in self.view.others() {
@@ -125,8 +125,10 @@ impl ReplicationEngine {
         let held = |node| self.peers.get(&node).map_or(0, |peer| peer.holds(me));
         let all_hold = self.view.others().map(|entry| held(entry.node)).min().unwrap_or(0);
         let (settings, memory) = (self.identity.settings(), keyspace.memory.get());
+        let is_connected = self.peers.values().any(|peer| peer.outgoing_id().is_some());
         let limits = WindowLimits {
             bytes: absence::window_bytes(settings, memory),
+            unsent_ms: if is_connected { now.mono_ms } else { MonoMs::NEVER },
             useless_upto: self.useless_upto(),
             thinned_from_bytes: absence::budget_bytes(settings, memory) / 8,
             notes: settings.notes_max,

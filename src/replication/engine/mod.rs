@@ -249,7 +249,7 @@ impl ReplicationEngine {
         self.go_on_deleting(keyspace, now);
         self.flush_and_request_acks(keyspace, now);
         if self.outbound.batch_log().is_freeing() {
-            self.trim_batch_log(keyspace);
+            self.trim_batch_log(keyspace, now);
         }
         self.skip_backlogs(keyspace, now);
         self.release_frames(keyspace, now);
@@ -432,7 +432,7 @@ impl ReplicationEngine {
         // A node without peers need not keep batches for anybody.
         let window_bytes = window_bytes(self.settings(), keyspace.memory.get());
         if !keyspace.has_peers() || self.outbound.batch_log().bytes() > window_bytes {
-            self.trim_batch_log(keyspace);
+            self.trim_batch_log(keyspace, now);
         }
     }
 

@@ -105,11 +105,15 @@ impl ReplicationEngine {
             writer => !self.view.is_member(writer),
         };
         answer.may.retain(|batch_log, _| is_needed(batch_log));
-        // A node of another group may have left keys out of its batches before it had this view.
-        let needs_round = self.peers.get(&node).is_none_or(|peer| !self.has_data_of(peer))
-            || is_first && !self.view.is_in_my_group(node);
+        let round_ms = if self.peers.get(&node).is_none_or(|peer| !self.has_data_of(peer)) {
+            Some(now.mono_ms)
+        } else if is_first && !self.view.is_in_my_group(node) {
+            self.moves.left_out_until_ms(&self.move_facts(), now)
+        } else {
+            None
+        };
         if let Some(inquiry) = self.synced.inquiries.get_mut(&node) {
-            inquiry.fetch(answer, needs_round, now.mono_ms);
+            inquiry.fetch(answer, round_ms, now.mono_ms);
         }
     }
 

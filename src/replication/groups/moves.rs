@@ -254,6 +254,13 @@ impl Moves {
             || facts.slot_map().is_moving_to(&facts.settings().group)
     }
 
+    /// Until when other groups may have left keys of this node out of their batches; `None` if it
+    /// has fetched all of those.
+    pub(crate) fn left_out_until_ms(&self, facts: &impl MoveFacts, now: Now) -> Option<MonoMs> {
+        let exchange = self.step.exchange().filter(|it| it.view == facts.view_hash());
+        self.needs_comparison(facts).then(|| exchange.map_or(now.mono_ms, |it| it.since_ms))
+    }
+
     fn deliver(&mut self, facts: &impl MoveFacts, effects: &mut Vec<MoveEffect>) {
         if let Some(exchange) = self.step.exchange_at(MoveProgress::Begun)
             && facts.others().all(|node| facts.has_batch(node, exchange.last_batch))

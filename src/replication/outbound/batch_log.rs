@@ -25,6 +25,9 @@ const DROPPED_AT_ONCE: usize = 8_192;
 pub(crate) struct WindowLimits {
     /// The maximum size of the batches.
     pub(crate) bytes: usize,
+    /// The batches drained since this time stay beyond that size, because no connection has had a
+    /// turn to send them.
+    pub(crate) unsent_ms: MonoMs,
     /// No member will be sent the batches up to this one.
     pub(crate) useless_upto: u64,
     /// The size of the baselines of dropped batches from which further ones are thinned.
@@ -143,8 +146,8 @@ pub(crate) struct BatchLog {
     /// Number of the last drain that has finished.
     finished: u64,
     dropped_baselines: DroppedBaselines,
-    /// Whether batches are left that no member will be sent.
-    has_useless: bool,
+    /// Whether batches are left that no member will be sent, or that are beyond the window.
+    has_excess: bool,
 }
 
 impl BatchLog {
@@ -297,7 +300,8 @@ impl BatchLog {
         while let Some(front) = self.kept.front() {
             let had = front.seq <= all_have;
             let is_useless = front.seq <= limits.useless_upto && noted < DROPPED_AT_ONCE;
-            if !had && !is_useless && self.bytes <= limits.bytes {
+            let fits = self.bytes <= limits.bytes || front.drained_ms >= limits.unsent_ms;
+            if !had && !is_useless && fits {
                 break;
             }
             let Some(front) = self.kept.pop_front() else { break };
@@ -329,13 +333,14 @@ impl BatchLog {
             self.kept.shrink_to(2 * before);
             self.shared.shrink_to(2 * before);
         }
-        self.has_useless = self.first_kept() <= limits.useless_upto.min(self.last);
+        self.has_excess =
+            self.first_kept() <= limits.useless_upto.min(self.last) || self.bytes > limits.bytes;
         self.dropped_baselines.discard_if_confirmed(all_have);
     }
 
     /// Whether [`BatchLog::trim`] has left memory for its next calls to free.
     pub(crate) fn is_freeing(&self) -> bool {
-        self.has_useless || self.dropped_baselines.is_freeing()
+        self.has_excess || self.dropped_baselines.is_freeing()
     }
 
     /// The last batch that was dropped although a member may have lacked it; 0 for none.

@@ -12,8 +12,8 @@ const NEXT_ROUND_MS: u64 = 500;
 #[derive(Debug, Default)]
 pub(crate) struct Barrier {
     may: VersionVector,
-    /// Whether the peer may have data that no batch number describes.
-    needs_round: bool,
+    /// Until when the peer may have had data that no batch number describes.
+    unnumbered_ms: Option<MonoMs>,
     /// When the peer's message arrived, and when a round is due.
     since_ms: MonoMs,
     round_ms: MonoMs,
@@ -22,12 +22,12 @@ pub(crate) struct Barrier {
 impl Barrier {
     pub(crate) fn new(mut may: VersionVector, now_ms: MonoMs) -> Barrier {
         may.settle(&[]);
-        Barrier { may, needs_round: false, since_ms: now_ms, round_ms: now_ms + FIRST_ROUND_MS }
+        Barrier { may, unnumbered_ms: None, since_ms: now_ms, round_ms: now_ms + FIRST_ROUND_MS }
     }
 
-    /// Creates a barrier that only a round passes.
-    pub(crate) fn of_round(now_ms: MonoMs) -> Barrier {
-        Barrier { needs_round: true, since_ms: now_ms, round_ms: now_ms, ..Barrier::default() }
+    /// Makes the barrier also wait for a round that has begun after `since_ms`.
+    pub(crate) fn with_round(self, since_ms: MonoMs) -> Barrier {
+        Barrier { unnumbered_ms: Some(since_ms), round_ms: self.since_ms, ..self }
     }
 
     pub(crate) fn add(&mut self, may: &VersionVector, now_ms: MonoMs) {
@@ -38,7 +38,9 @@ impl Barrier {
     /// Whether a node that `holds` these batches has the data. Its last complete round with the
     /// peer began at `compared_ms`. Only a round shows that if a batch log has a gap.
     pub(crate) fn is_passed(&self, holds: &VersionVector, compared_ms: Option<MonoMs>) -> bool {
-        compared_ms > Some(self.since_ms) || !self.needs_round && vector::covers(holds, &self.may)
+        compared_ms > Some(self.since_ms)
+            || self.unnumbered_ms.is_none_or(|it| compared_ms > Some(it))
+                && vector::covers(holds, &self.may)
     }
 
     /// Whether to ask for a round now.

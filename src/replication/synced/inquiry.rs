@@ -83,14 +83,12 @@ impl Inquiry {
         answer
     }
 
-    /// Begins to wait for the batches that an answer names or, if it `needs_round`, for an
-    /// anti-entropy round.
-    pub(crate) fn fetch(&mut self, answer: SyncedAnswer, needs_round: bool, now_ms: MonoMs) {
+    /// Begins to wait for the batches that an answer names, and for an anti-entropy round that
+    /// begins after `round_ms`, if there is such a time.
+    pub(crate) fn fetch(&mut self, answer: SyncedAnswer, round_ms: Option<MonoMs>, now_ms: MonoMs) {
         let SyncedAnswer { call, may, .. } = answer;
-        let barrier = match needs_round {
-            true => Barrier::of_round(now_ms),
-            false => Barrier::new(vector::beyond(&may, &self.reached), now_ms),
-        };
+        let barrier = Barrier::new(vector::beyond(&may, &self.reached), now_ms);
+        let barrier = round_ms.into_iter().fold(barrier, Barrier::with_round);
         self.stage = Stage::Fetching { call, may, barrier };
     }
 

@@ -6,7 +6,13 @@ use headcount_crdt::{Delta, Kind, LocalContribution};
 use headcount_store::Baseline;
 
 fn limits(bytes: usize, notes: usize) -> WindowLimits {
-    WindowLimits { bytes, useless_upto: 0, thinned_from_bytes: u64::MAX, notes }
+    WindowLimits {
+        bytes,
+        unsent_ms: MonoMs::NEVER,
+        useless_upto: 0,
+        thinned_from_bytes: u64::MAX,
+        notes,
+    }
 }
 
 fn own(added: u64) -> LocalContribution {
@@ -23,6 +29,17 @@ fn push(batch_log: &mut BatchLog, n: u64) {
     baselines.note(0, b"hot", &Baseline { own: own(n - 1), since: Stamp(n) }, &Delta::Removed);
     batch_log.push(MonoMs::new(n), Stamp(n), (frames(), None), baselines);
     batch_log.finish_drain(n);
+}
+
+#[test]
+fn a_batch_beyond_the_window_stays_until_connections_have_had_a_turn() {
+    let mut batch_log = BatchLog::default();
+    (1..=2).for_each(|n| push(&mut batch_log, n));
+    let at = |now_ms| WindowLimits { unsent_ms: MonoMs::new(now_ms), ..limits(1, 1_000) };
+    batch_log.trim(&[0..=1], at(2));
+    assert_eq!((batch_log.first_kept(), batch_log.is_freeing()), (2, true));
+    batch_log.trim(&[0..=2], at(3));
+    assert_eq!((batch_log.bytes(), batch_log.is_freeing()), (0, false));
 }
 
 #[test]
