@@ -1,9 +1,11 @@
-//! Compares the store's sharded key table with DashMap, using the same entries.
+//! Compares the store's sharded key table with DashMap, using the same entries, and measures
+//! heartbeats on two threads.
 //!
 //! `cargo bench --bench maps` stores the results in docs/benchmarks/one-node.md. With `-- --quick`
 //! it only checks that the benchmark works.
 
 mod protocol;
+mod renewals;
 mod tables;
 
 use headcount_bench_support as support;
@@ -75,10 +77,12 @@ fn main() -> Result<(), Box<dyn Error>> {
             (candidate.measure)(candidate, &names, extent, round as u64);
         }
     }
-    let text = report(&candidates, extent)?;
-    println!("{text}");
-    if extent.keeps_results {
-        document::put_part(&document::ONE_NODE, "maps", &text)?;
+    let parts = [("maps", report(&candidates, extent)?), ("renewals", renewals::measure(extent))];
+    for (name, text) in parts {
+        println!("{text}");
+        if extent.keeps_results {
+            document::put_part(&document::ONE_NODE, name, &text)?;
+        }
     }
     Ok(())
 }

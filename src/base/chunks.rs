@@ -5,7 +5,7 @@ use std::ops::{Index, IndexMut};
 use std::{slice, vec};
 
 /// Number of entries in a chunk.
-pub(super) const CHUNK: usize = 128;
+pub const CHUNK: usize = 128;
 
 /// A list that grows without moving more than one chunk, and without much spare capacity. All
 /// chunks but the last are full.
@@ -68,6 +68,11 @@ impl<T> Chunks<T> {
             self.0.pop();
         }
         entry
+    }
+
+    /// The chunks, which the caller may take out if it puts them back before any other call.
+    pub fn chunks_mut(&mut self) -> &mut [Vec<T>] {
+        &mut self.0
     }
 
     pub(crate) fn shrink_to_fit(&mut self) {

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 /// Issues stamps that never repeat, never go back, and exceed every observed stamp.
 #[derive(Debug)]
 pub struct Clock {
-    last: AtomicU64,
+    last: LastStamp,
     /// Stamps follow the wall clock only up to this time, in Unix milliseconds.
     limit_ms: AtomicU64,
     /// The limit minus the monotonic time at which it was set.
@@ -15,10 +15,15 @@ pub struct Clock {
     cap_ms: AtomicU64,
 }
 
+/// Every write changes this, so it shares its cache lines with nothing that other threads read.
+#[derive(Debug, Default)]
+#[repr(align(128))]
+struct LastStamp(AtomicU64);
+
 impl Default for Clock {
     fn default() -> Clock {
         Clock {
-            last: AtomicU64::new(0),
+            last: LastStamp::default(),
             limit_ms: AtomicU64::new(u64::MAX),
             limit_origin_ms: AtomicU64::new(0),
             cap_ms: AtomicU64::new(u64::MAX),
@@ -34,7 +39,7 @@ impl Clock {
         let next = |last| Some(Stamp(last).next(now_ms).0);
         // The closure never returns `None`, so both arms hold the stamp before the new one.
         let (Ok(last) | Err(last)) =
-            self.last.fetch_update(Ordering::Relaxed, Ordering::Relaxed, next);
+            self.last.0.fetch_update(Ordering::Relaxed, Ordering::Relaxed, next);
         Stamp(last).next(now_ms)
     }
 
@@ -69,12 +74,12 @@ impl Clock {
 
     /// The last stamp that was issued or observed. All later ones exceed it.
     pub fn last(&self) -> Stamp {
-        Stamp(self.last.load(Ordering::Relaxed))
+        Stamp(self.last.0.load(Ordering::Relaxed))
     }
 
     /// Records a stamp that was issued elsewhere. All later ones exceed it.
     pub fn observe(&self, stamp: Stamp) {
-        self.last.fetch_max(stamp.0, Ordering::Relaxed);
+        self.last.0.fetch_max(stamp.0, Ordering::Relaxed);
     }
 }
 

@@ -121,6 +121,17 @@ impl<'a> Reader<'a> {
         Ok(value)
     }
 
+    /// Skips one or more varints, without a branch on their lengths if they fit into a word.
+    #[inline(always)]
+    pub fn skip_varints(&mut self, count: u8) {
+        let word = self.rest.first_chunk().map_or(u64::MAX, |bytes| u64::from_le_bytes(*bytes));
+        let ends = !word & 0x8080_8080_8080_8080;
+        match (1..count).fold(ends, |ends, _| ends & ends.wrapping_sub(1)) {
+            0 => (0..count).for_each(|_| _ = self.varint()),
+            ends => self.rest = &self.rest[ends.trailing_zeros() as usize / 8 + 1..],
+        }
+    }
+
     /// Reads a varint of more than two bytes. It is not inlined, so that [`Reader::varint`] can be.
     #[inline(never)]
     fn long_varint(&mut self) -> Result<u64, Malformed> {
@@ -257,6 +268,20 @@ mod tests {
                 out.extend_from_slice(after);
                 let mut reader = Reader::new(&out);
                 assert_eq!((reader.varint(), reader.rest()), (Ok(number), after));
+            }
+        }
+    }
+
+    #[test]
+    fn varints_of_any_lengths_are_skipped() {
+        for (first, second) in (0..u64::BITS).flat_map(|it| [(it, 0), (it, 40), (it, 63)]) {
+            for after in [&[][..], &[0; 8], &[0xff; 8]] {
+                let mut out = Vec::new();
+                [first, second].iter().for_each(|shift| put_varint(&mut out, u64::MAX >> shift));
+                out.extend_from_slice(after);
+                let mut reader = Reader::new(&out);
+                reader.skip_varints(2);
+                assert_eq!(reader.rest(), after);
             }
         }
     }

@@ -26,7 +26,7 @@ pub struct NameTable<T> {
 impl<T> Default for NameTable<T> {
     fn default() -> Self {
         NameTable {
-            position_index: PositionIndex::Few(HashTable::new()),
+            position_index: PositionIndex::Few(HashTable::new(), 0),
             entries: Chunks::default(),
         }
     }
@@ -259,7 +259,7 @@ mod tests {
             });
         };
         insert(&mut table, 0..50_000);
-        assert!(matches!(table.position_index, PositionIndex::Few(_)));
+        assert!(matches!(table.position_index, PositionIndex::Few(..)));
         insert(&mut table, 50_000..70_000);
         assert!(matches!(table.position_index, PositionIndex::Many(_)));
         assert_holds(&table, &(0..70_000).map(|at| (name(at), at)).collect());
@@ -268,7 +268,7 @@ mod tests {
             assert_eq!(removed.map(|entry| entry.1), Some(number));
             table.shrink_if_sparse();
         }
-        assert!(matches!(table.position_index, PositionIndex::Few(_)));
+        assert!(matches!(table.position_index, PositionIndex::Few(..)));
         assert_holds(&table, &(0..1_000).map(|at| (name(at), at)).collect());
     }
 

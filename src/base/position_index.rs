@@ -4,6 +4,7 @@
 use super::chunks::Chunks;
 use super::hash::hash_name;
 use super::name_table::Named;
+use super::prefetch::prefetch_address;
 use either::{Either, Left, Right};
 use hashbrown::HashTable;
 
@@ -12,7 +13,8 @@ use hashbrown::HashTable;
 /// positions.
 #[derive(Clone, Debug)]
 pub(super) enum PositionIndex {
-    Few(HashTable<u16>),
+    /// The table, and the [`controls_of`] it.
+    Few(HashTable<u16>, usize),
     Many(Vec<HashTable<u32>>),
 }
 
@@ -42,14 +44,11 @@ impl PositionIndex {
         let capacity = capacity.max(entries.len());
         let hashes = entries.iter().map(|entry| hash_name(entry.name())).enumerate();
         if capacity <= FEW_MAX {
-            let mut position_index = HashTable::with_capacity(capacity);
+            let mut position_index = PositionIndex::Few(HashTable::with_capacity(capacity), 0);
             // Rebuilding reads the names in memory order. A table that grew by itself would read
             // them in hash order, with a cache miss for each.
-            for (position, hash) in hashes {
-                position_index
-                    .insert_unique(hash, short(position), |at| entries.hash(usize::from(*at)));
-            }
-            return PositionIndex::Few(position_index);
+            hashes.for_each(|(position, hash)| position_index.insert(hash, position, entries));
+            return position_index;
         }
         let each = capacity / TABLES + capacity / TABLES / 8;
         let tables = (0..TABLES).map(|_| HashTable::with_capacity(each)).collect();
@@ -61,7 +60,7 @@ impl PositionIndex {
     /// Whether there is room for another position without a rebuild.
     pub(crate) fn has_room(&self) -> bool {
         match self {
-            PositionIndex::Few(position_index) => {
+            PositionIndex::Few(position_index, _) => {
                 position_index.len() < position_index.capacity().min(FEW_MAX)
             }
             PositionIndex::Many(_) => true,
@@ -70,7 +69,9 @@ impl PositionIndex {
 
     pub(crate) fn has_room_for(&self, entries: usize) -> bool {
         match self {
-            PositionIndex::Few(position_index) => entries <= position_index.capacity().min(FEW_MAX),
+            PositionIndex::Few(position_index, _) => {
+                entries <= position_index.capacity().min(FEW_MAX)
+            }
             PositionIndex::Many(_) => true,
         }
     }
@@ -78,9 +79,10 @@ impl PositionIndex {
     /// Adds a position. The caller has checked [`PositionIndex::has_room`].
     pub(crate) fn insert<T: Named>(&mut self, hash: u64, position: usize, entries: &Chunks<T>) {
         match self {
-            PositionIndex::Few(position_index) => {
-                position_index
-                    .insert_unique(hash, short(position), |at| entries.hash(usize::from(*at)));
+            PositionIndex::Few(position_index, controls) => {
+                let hash_at = |at: &u16| entries.hash(usize::from(*at));
+                let added = position_index.insert_unique(hash, short(position), hash_at);
+                *controls = controls_of(added.bucket_index(), added.get());
             }
             PositionIndex::Many(tables) => {
                 let position_index = &mut tables[table_of(hash)];
@@ -91,7 +93,7 @@ impl PositionIndex {
 
     pub(crate) fn find(&self, hash: u64, is_it: impl Fn(usize) -> bool) -> Option<usize> {
         match self {
-            PositionIndex::Few(position_index) => {
+            PositionIndex::Few(position_index, _) => {
                 position_index.find(hash, |at| is_it(usize::from(*at))).copied().map(usize::from)
             }
             PositionIndex::Many(tables) => {
@@ -105,7 +107,7 @@ impl PositionIndex {
     #[inline]
     pub(crate) fn iter_hash(&self, hash: u64) -> impl Iterator<Item = usize> {
         let position_index: Either<_, _> = match self {
-            PositionIndex::Few(position_index) => {
+            PositionIndex::Few(position_index, _) => {
                 Left(position_index.iter_hash(hash).copied().map(usize::from))
             }
             PositionIndex::Many(tables) => {
@@ -115,19 +117,26 @@ impl PositionIndex {
         position_index
     }
 
-    /// Reads the bucket where the search for a position begins.
+    /// Prefetches the bucket where the search for a position begins.
     #[inline]
     pub(crate) fn load_bucket(&self, hash: u64) {
         match self {
-            PositionIndex::Few(position_index) => load(position_index, hash),
-            PositionIndex::Many(tables) => load(&tables[table_of(hash)], hash),
+            PositionIndex::Few(position_index, controls) => {
+                let bucket = first_bucket(position_index, hash);
+                prefetch_address(controls.wrapping_add(bucket));
+                prefetch_address(controls.wrapping_sub((bucket + 1) * size_of::<u16>()));
+            }
+            PositionIndex::Many(tables) => {
+                let table = &tables[table_of(hash)];
+                table.get_bucket(first_bucket(table, hash)).into_iter().for_each(crate::prefetch);
+            }
         }
     }
 
     /// Removes a position; returns whether it was there.
     pub(crate) fn remove(&mut self, hash: u64, position: usize) -> bool {
         match self {
-            PositionIndex::Few(position_index) => {
+            PositionIndex::Few(position_index, _) => {
                 let found = position_index.find_entry(hash, |at| usize::from(*at) == position);
                 found.map(|entry| entry.remove()).is_ok()
             }
@@ -140,7 +149,7 @@ impl PositionIndex {
 
     pub(crate) fn replace(&mut self, hash: u64, from: usize, to: usize) {
         match self {
-            PositionIndex::Few(position_index) => {
+            PositionIndex::Few(position_index, _) => {
                 let known = position_index.find_mut(hash, |at| usize::from(*at) == from);
                 known.into_iter().for_each(|at| *at = short(to));
             }
@@ -156,7 +165,7 @@ impl PositionIndex {
     pub(crate) fn shrink_if_sparse<T: Named>(&mut self, entries: &Chunks<T>) -> bool {
         let len = entries.len();
         match self {
-            PositionIndex::Few(position_index)
+            PositionIndex::Few(position_index, _)
                 if position_index.capacity() > SMALL && len < position_index.capacity() / 8 =>
             {
                 *self = PositionIndex::of(entries, len * 2);
@@ -174,15 +183,36 @@ impl PositionIndex {
                 }
                 position_index.shrink_to(position_index.len() * 2, |at| entries.hash(*at as usize));
             }
-            PositionIndex::Few(_) => return false,
+            PositionIndex::Few(..) => return false,
         }
         true
     }
 }
 
-fn load<P: Copy>(position_index: &HashTable<P>, hash: u64) {
-    let bucket = hash as usize & (position_index.num_buckets() - 1);
-    if let Some(position) = position_index.get_bucket(bucket) {
-        crate::prefetch(position);
+fn first_bucket<P>(position_index: &HashTable<P>, hash: u64) -> usize {
+    hash as usize & (position_index.num_buckets() - 1)
+}
+
+/// The address of a table's control bytes, from that of any bucket. The table itself would find a
+/// bucket only by reading its control byte, and so wait for the memory.
+///
+/// The buckets lie below the control bytes, in reverse order. Only prefetches rely on that.
+fn controls_of(index: usize, bucket: &u16) -> usize {
+    std::ptr::from_ref(bucket).addr() + (index + 1) * size_of::<u16>()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::collections::BTreeSet;
+
+    #[test]
+    fn all_buckets_lead_to_the_same_control_bytes() {
+        let mut table = HashTable::with_capacity(100);
+        let insert = |position: u16| {
+            let added = table.insert_unique(position.into(), position, |it| (*it).into());
+            controls_of(added.bucket_index(), added.get())
+        };
+        assert_eq!((0..100).map(insert).collect::<BTreeSet<_>>().len(), 1);
     }
 }

@@ -29,6 +29,12 @@ pub fn prefetch_start<T>(value: &T, len: usize) {
     (0..len).step_by(CACHE_LINE).for_each(|at| prefetch_line(first.wrapping_add(at)));
 }
 
+/// Prefetches the line at an address, which need not be valid.
+#[inline]
+pub(crate) fn prefetch_address(address: usize) {
+    prefetch_line(std::ptr::without_provenance(address));
+}
+
 #[inline(always)]
 fn prefetch_line(address: *const u8) {
     /// The line is loaded into all levels of the cache.

@@ -58,10 +58,10 @@ pub mod wire;
 pub(crate) use collection::Member;
 pub(crate) use collection::{Ages, Chunked, Packer, PartFold, Series, Unpacker};
 pub use collection::{
-    CausalContext, Collection, CollectionDelta, Compact, Counting, Emptied, Expiry, FieldCount,
-    FoldSearch, Index, MemberCursor, MemberDeadline, MemberRemoval, MemberScan, MemberVisitor,
-    MembersView, Mergeable, Merged, Ordered, Packable, Packed, PackedValue, ScanBudget, Sequence,
-    Value,
+    CausalContext, Collection, CollectionDelta, Compact, CountDelta, Counting, Emptied, Expiry,
+    FieldCount, FoldSearch, Index, LentSet, MemberCursor, MemberDeadline, MemberRemoval,
+    MemberScan, MemberVisitor, MembersView, Mergeable, Merged, Ordered, Packable, Packed,
+    PackedValue, Renewals, ScanBudget, Sequence, SetStripe, Value,
 };
 pub(crate) use collections::InCollections;
 pub use collections::{Collections, MembersDelta};

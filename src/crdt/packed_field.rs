@@ -154,13 +154,14 @@ fn visible_sum(bytes: &[u8]) -> Option<Visible<'_>> {
 }
 
 /// Reads the two sums of a counter cell.
+#[inline]
 pub(super) fn cell(reader: &mut Reader<'_>, opened: Stamp) -> PlainCell {
     let mut sum = || reader.varint().unwrap_or_default();
     PlainCell { opened, added: sum(), subtracted: sum() }
 }
 
 /// Reads the cells of a packed field that has nothing but integer cells. Each item is the index of
-/// a replica, its cell, and where the two sums of that are in the field.
+/// a replica, and its cell.
 pub(crate) struct PackedCells<'a> {
     bytes: usize,
     reader: Reader<'a>,
@@ -173,7 +174,7 @@ pub(crate) struct PackedCells<'a> {
 
 impl<'a> PackedCells<'a> {
     /// Returns `None` for any other field. Its stamps are relative to `base`.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn of(field: PackedValue<'a>, base: Stamp) -> Option<PackedCells<'a>> {
         let (bytes, mut reader) = (field.bytes.len(), Reader::new(field.bytes));
         let (left, created) = match field.kind {
@@ -192,19 +193,33 @@ impl<'a> PackedCells<'a> {
         };
         Some(PackedCells { bytes, reader, base, created, left })
     }
+
+    /// The cell of the replica with the index `by`, and where its two sums are in the field.
+    #[inline(always)]
+    pub(crate) fn cell_of(&mut self, by: u16) -> Option<(PlainCell, Range<usize>)> {
+        loop {
+            self.left = self.left.checked_sub(1)?;
+            if self.reader.varint().ok()? == by.into() {
+                let opened = PackedValue::read_stamp(&mut self.reader, self.base);
+                let start = self.bytes - self.reader.rest().len();
+                let cell = cell(&mut self.reader, opened);
+                return Some((cell, start..self.bytes - self.reader.rest().len()));
+            }
+            PackedValue::skip_stamp(&mut self.reader);
+            self.reader.skip_varints(2);
+        }
+    }
 }
 
 impl Iterator for PackedCells<'_> {
-    type Item = (u16, PlainCell, Range<usize>);
+    type Item = (u16, PlainCell);
 
     #[inline]
     fn next(&mut self) -> Option<Self::Item> {
         self.left = self.left.checked_sub(1)?;
         let index = self.reader.varint().ok()? as u16;
         let opened = PackedValue::read_stamp(&mut self.reader, self.base);
-        let start = self.bytes - self.reader.rest().len();
-        let cell = cell(&mut self.reader, opened);
-        Some((index, cell, start..self.bytes - self.reader.rest().len()))
+        Some((index, cell(&mut self.reader, opened)))
     }
 }
 

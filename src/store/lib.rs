@@ -9,6 +9,8 @@ mod key;
 mod locks;
 mod scope;
 mod table;
+#[cfg(test)]
+mod tests;
 mod watchers;
 
 pub use access::{

@@ -1,10 +1,11 @@
 //! Heartbeats that take the short way leave a set as the general way does, on every node.
 
+use headcount_base::limit::Reservation;
 use headcount_base::{Replica, Stamp, Tag};
 use headcount_crdt::wire::{Decoder, Encoder};
 use headcount_crdt::{
-    Compact, DeadlineRegister, DecodedState, Delta, MemberDeadline, Members, MembersDelta,
-    Tombstones, Write,
+    Compact, DeadlineRegister, DecodedState, Delta, HeldAmounts, LimitHolder, MemberDeadline,
+    Members, MembersDelta, Tombstones, Write,
 };
 use proptest::prelude::*;
 use std::collections::{BTreeMap, VecDeque};
@@ -172,4 +173,37 @@ fn most_heartbeats_behind_a_load_balancer_take_the_short_way() {
     }
     let [writes, merges] = nodes.shortened;
     assert!(writes >= 500 && merges >= 1000, "{writes} of 600 writes, {merges} of 1200 merges");
+}
+
+proptest! {
+    /// LIMIT rewrites its window as a heartbeat does its member.
+    #[test]
+    fn a_window_is_rewritten_as_it_is_changed(
+        requests in prop::collection::vec((0u64..3_000, 1u64..1_000, any::<bool>()), 2..40),
+        keeps_tombstones in any::<bool>(),
+    ) {
+        let tombstones = if keeps_tombstones { Tombstones::KEEP } else { Tombstones::Drop };
+        let (mut now_ms, mut buckets) = (START_MS, Vec::new());
+        let name = LimitHolder::Window { replica: replica(0), opened: Stamp::at_ms(now_ms) }.to_name();
+        let mut limits = [(); 2].map(|()| Compact::<HeldAmounts>::default());
+        for (turn, (pause_ms, amount, is_drained)) in (0..).zip(requests) {
+            now_ms += pause_ms;
+            let tag = Tag::new(Stamp::new(now_ms, turn).expect("a stamp"), replica(0));
+            let (write, reservation) = (Write::new(now_ms, tag, tombstones), Reservation { amount, expires_at_ms: now_ms + 10_000 });
+            let (added, at_ms) = HeldAmounts::added(&buckets, reservation, now_ms);
+            buckets = added.to_vec();
+            let is_short = limits[0].overwrite(&write, &name, (&buckets, at_ms)).is_some();
+            assert_eq!(is_short, turn > 0);
+            for limit in &mut limits[usize::from(is_short)..] {
+                let add = |held: &mut HeldAmounts| held.add(tag, reservation, now_ms);
+                limit.change(&write, &name, MemberDeadline::Set(Some(at_ms)), add);
+            }
+            let [short, general] = limits.each_mut().map(|limit| {
+                let is_sent = is_drained && keeps_tombstones;
+                let delta = is_sent.then(|| limit.take_delta(replica(0)));
+                (limit.clone().into_full(), limit.next_expiry_ms(), delta)
+            });
+            assert_eq!(short, general);
+        }
+    }
 }

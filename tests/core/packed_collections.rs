@@ -160,7 +160,11 @@ impl<V: Edited> Nodes<V> {
                 out.delta(&Delta::Members(Tag::NEVER, DeadlineRegister::default(), &part));
                 let bytes = out.finish();
                 let decoded = Decoder::new(&bytes).expect("a batch").state();
-                let Ok(DecodedState::Members(.., delta)) = decoded else { panic!("{decoded:?}") };
+                let delta = match decoded {
+                    Ok(DecodedState::Members(.., delta)) => delta,
+                    Ok(DecodedState::FieldCount(.., delta)) => delta.to_members(),
+                    other => panic!("{other:?}"),
+                };
                 // The second merge has nothing new.
                 for has_changed in [true, false] {
                     let merged = self.compact.merge_delta(&delta, tombstones, true);

@@ -23,6 +23,7 @@ const INSIDES: &[Inside] = &[
             &["table"],
             &["scope"],
             &["access", "changes"],
+            &["tests"],
         ],
     },
     Inside {

@@ -3,8 +3,8 @@
 use headcount_base::{Replica, Stamp};
 use headcount_crdt::{Deadline, Key, LocalContribution};
 use headcount_store::{
-    AccessError, AtomicCounter, ChangeHistory, DrainExtent, DrainTarget, KeyRef, Keyspace, Mode,
-    Scope,
+    AccessError, AtomicCounter, Author, ChangeHistory, DirectAccess, DirectKey, DrainExtent,
+    DrainTarget, KeyRef, Keyspace, MemberDeadline, Missing, Mode, Scope,
 };
 use shuttle::rand::{Rng, thread_rng};
 use shuttle::{check_pct, check_random, thread};
@@ -257,6 +257,55 @@ fn no_change_escapes_the_drains() {
         assert_eq!((own.added, own.subtracted), (4, 3));
         assert!(!keyspace.has_dirty() && keyspace.keys_dirty() == 0);
     });
+}
+
+/// Threads that wait for each other's heartbeats get the set on loan. Readers and drains end that.
+#[test]
+fn no_heartbeat_escapes_readers_and_drains() {
+    const MEMBERS: u8 = 130;
+    const AT_MS: u64 = NOW_MS + 60_000;
+    let test = || {
+        let keyspace = Arc::new(Keyspace::new(1, ME, ChangeHistory::Replicated, NOW_MS));
+        (0..MEMBERS).for_each(|member| beat(&keyspace, member, AT_MS));
+        let beats = |first: u8| {
+            let keyspace = Arc::clone(&keyspace);
+            Box::new(move || {
+                (1..=3).for_each(|turn| beat(&keyspace, first + turn % 2, AT_MS + u64::from(turn)));
+                assert_eq!(deadline(&keyspace, first + 1), Some(AT_MS + 3));
+                None
+            }) as Box<dyn FnOnce() -> Option<Peer> + Send>
+        };
+        let (told, mut peer) = (Arc::clone(&keyspace), Peer::default());
+        peer.hear(&keyspace);
+        let drain = Box::new(move || {
+            peer.hear(&told);
+            Some(peer)
+        });
+        let peers = in_threads(vec![beats(0), beats(2), beats(4), drain]);
+        let mut peer = peers.into_iter().flatten().next().expect("the one that was told");
+        peer.hear(&keyspace);
+        assert_eq!(peer.0.remove(&(0, b"online".to_vec())), keyspace.states().get(0, b"online"));
+        (0..6).for_each(|it| {
+            assert_eq!(deadline(&keyspace, it), Some(AT_MS + 2 + u64::from(it % 2)))
+        });
+    };
+    check_random(test, 60);
+}
+
+/// Runs SADDEX as the dispatcher does.
+fn beat(keyspace: &Keyspace, member: u8, at_ms: u64) {
+    let (key, deadline) = (KeyRef::new(0, b"online"), MemberDeadline::Set(Some(at_ms)));
+    let access = DirectAccess { author: Author::default(), will_write: true, now_ms: NOW_MS };
+    let add = |it: &[u8; 1], key: &mut DirectKey<'_>| key.add_members(&[it], deadline).is_ok();
+    if keyspace.write_directly(access, &[(key, [member])], |it| Some(it), add) == 0 {
+        let mut keys = keyspace.open(key, Mode::Exclusive, NOW_MS);
+        keys.edit_set(key, Missing::Create, |set| set.insert(&[member], deadline)).expect("a set");
+    }
+}
+
+fn deadline(keyspace: &Keyspace, member: u8) -> Option<u64> {
+    let key = KeyRef::new(0, b"online");
+    keyspace.open(key, Mode::Shared, NOW_MS).set(key).expect("a set")?.deadline(&[member])?
 }
 
 /// The writes of one command to several shards are in the same drain, whatever other writes make

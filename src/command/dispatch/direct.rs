@@ -196,12 +196,10 @@ impl Batch<'_, '_> {
         out: &mut Vec<u8>,
         full_bytes: usize,
     ) -> usize {
-        let node = self.node;
-        let (mut done, mut end, mut has_written) = (0, out.len(), false);
+        let (node, mut done, mut end, mut has_written) = (self.node, 0, out.len(), false);
         let will_write = group.iter().any(|(_, it)| it.entry.command.flags.has(Flags::WRITE));
         let access = DirectAccess { author: session.author(), will_write, now_ms: self.now_ms };
-        let consensus = node.consensus.as_ref();
-        let slot_table = self.slot_table(session);
+        let (consensus, slot_table) = (node.consensus.as_ref(), self.slot_table(session));
         let has_primary = self
             .primary_config(session)
             .is_some_and(|config| group.iter().any(|(key, _)| config.is_on_primary(key.name)));
@@ -228,6 +226,8 @@ impl Batch<'_, '_> {
             }
             self.note_last(entry, session);
             self.stopwatch.before(entry, false, self.thread_stats);
+            // The store may pass a request again that has failed after a part of its reply.
+            out.truncate(end);
             let reply = ReplyWriter::new(out, session.protocol);
             let Ok(effect) = run(&mut DirectCall { key, args, reply }) else { return false };
             (done, end) = (done + 1, out.len());

@@ -5,12 +5,10 @@
 
 use super::member::Member;
 use super::tracking::DotRange;
-use super::wire::{CollectionHead, encode_member};
-use super::{Collection, CollectionDelta, Compact, Packed};
-use crate::LoneCount;
+use super::{Collection, CollectionDelta, Compact, CountDelta, FieldCount, Packed};
 use crate::wire::Encoder;
-use crate::{Field, LocalContribution, PlainCell, Write};
-use headcount_base::{Replica, Stamp, Tag, prefetch};
+use crate::{Field, LoneCount, Write};
+use headcount_base::{Replica, Tag, prefetch};
 
 /// A hash with a busy field and more fields than this is not packed, because each batch would read
 /// all of them several times.
@@ -26,32 +24,6 @@ impl Member<Field> {
     #[inline]
     pub(super) fn only_count_of(&self, writer: Replica) -> Option<(Tag, LoneCount)> {
         self.only_tag().filter(|tag| tag.replica == writer).zip(self.value.only_count_of(writer))
-    }
-}
-
-/// The delta of a hash in which this replica has only added to its count of one field.
-#[derive(Clone, Copy, Debug)]
-pub struct FieldCount<'a> {
-    /// The stamp at which the hash was created.
-    created: Stamp,
-    range: DotRange,
-    name: &'a [u8],
-    before: PlainCell,
-    after: LoneCount,
-}
-
-impl FieldCount<'_> {
-    pub(crate) fn encode(&self, out: &mut Encoder) {
-        let FieldCount { created, range, name, after, .. } = *self;
-        let dot_range = Some(range);
-        CollectionHead { created, reset_vector: None, seen: None, dot_range, members: 1 }
-            .encode(out);
-        encode_member(out, name, &Member::of_count(Tag::new(range.upto, range.replica), after));
-    }
-
-    /// The field's name, and what this replica had contributed to it before.
-    pub(crate) fn baseline(&self) -> (&[u8], LocalContribution) {
-        (self.name, self.before.to_cell().contribution())
     }
 }
 
@@ -91,17 +63,21 @@ impl Compact<Field> {
 
     /// Merges a delta that has only later counts of its sender, in fields that have earlier ones.
     /// Returns `None` if that needs a general merge, which may find some of them merged already.
-    /// `is_busy` says that one field will get most of the next counts, as the minute of a history
-    /// does. The fields of such a hash lose their order.
     pub fn merge_counts(
         &mut self,
         delta: &CollectionDelta<'_, Field>,
-        is_busy: bool,
         has_changed: &mut bool,
     ) -> Option<()> {
+        let Compact::Packed(packed) = self else { return None };
+        packed.merge_records(delta, has_changed, Packed::merge_field)
+    }
+
+    /// Merges one such count, or changes nothing. `is_busy` says that one field will get most of
+    /// the next counts, as the minute of a history does. Such a hash loses the order of its fields.
+    pub fn merge_count(&mut self, delta: &CountDelta<'_>, is_busy: bool) -> Option<()> {
         let full = match self {
             Compact::Packed(packed) => {
-                packed.merge_records(delta, has_changed, Packed::merge_count)?;
+                packed.merge_count(delta)?;
                 if is_busy {
                     self.unpack_if_long();
                 }
@@ -109,17 +85,15 @@ impl Compact<Field> {
             }
             Compact::Full(full) => full,
         };
-        let ([(name, theirs)], range) = (&*delta.members, delta.only_range()?) else { return None };
-        let (tag, count) = theirs.only_count_of(range.replica).filter(|_| is_busy)?;
-        (delta.created <= full.created && full.reset_vector.is_empty()).then_some(())?;
+        let CountDelta { created, range, name, count } = *delta;
+        (is_busy && created <= full.created && full.reset_vector.is_empty()).then_some(())?;
         let Collection { members, tracking, .. } = &mut **full;
         let tracking = tracking.as_mut().filter(|it| !it.has_gap())?;
         (tracking.seen(range.replica) >= range.since).then_some(())?;
         tracking.make_busy(members, name)?;
-        members.merge_count(name, tag, count)?;
+        members.merge_count(name, delta.tag(), count)?;
         tracking.raise_seen(range.replica, range.upto);
-        full.note_latest_dots(theirs);
-        *has_changed = true;
+        tracking.latest_dots.iter_mut().for_each(|latest| latest.raise(range.replica, range.upto));
         Some(())
     }
 
@@ -132,7 +106,7 @@ impl Compact<Field> {
     }
 
     /// Does what [`Compact::add_to_count`] and the next drain would do, in a hash that has no other
-    /// changes to report. Returns the delta.
+    /// changes to report, and has reported none that are as late as the write. Returns the delta.
     pub fn add_and_drain<'n>(
         &mut self,
         write: &Write,
@@ -148,7 +122,8 @@ impl Compact<Field> {
                 let (Collection { members, tracking, .. }, me) = (&mut **full, write.replica());
                 let tracking = tracking.as_mut().filter(|it| !it.is_first_change_by(me))?;
                 let DotRange { since, upto, .. } = tracking.next_dot_range();
-                (tracking.has_no_changes() && since == upto).then_some(())?;
+                (tracking.has_no_changes() && since == upto && since < write.stamp())
+                    .then_some(())?;
                 tracking.make_busy(members, name)?;
                 let before = members.add_to_count(name, write.tag, by)?;
                 tracking.raise_seen(me, write.stamp());
@@ -160,8 +135,8 @@ impl Compact<Field> {
         self.unpack_if_long();
         let range = DotRange { replica: write.replica(), since, upto: write.stamp() };
         // The cell has just been raised by that, so it cannot overflow.
-        let after = LoneCount { cell: before.cell.plus(by).unwrap_or(before.cell), ..before };
-        Some(FieldCount { created, range, name, before: before.cell, after })
+        let count = LoneCount { cell: before.cell.plus(by).unwrap_or(before.cell), ..before };
+        Some(FieldCount { delta: CountDelta { created, range, name, count }, before: before.cell })
     }
 
     /// Runs HINCRBY in place on an integer that this replica has incremented before, and returns

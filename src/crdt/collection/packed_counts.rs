@@ -2,12 +2,12 @@
 //! the others. Each function that returns `None` has changed nothing.
 
 use super::layout::body::{self, PackedDot};
-use super::layout::counts::{PackedCount, ROOM};
+use super::layout::counts::PackedCount;
 use super::layout::packed::Found;
 use super::layout::record;
 use super::layout::table::{MemberRef, MemberTable};
 use super::tracking::DotRange;
-use super::{Member, Packed};
+use super::{CountDelta, Member, Packed};
 use crate::LoneCount;
 use crate::packed_field::Increment;
 use crate::wire::Encoder;
@@ -19,7 +19,7 @@ impl PackedCount {
     fn merged(&self, stamp: Stamp, theirs: LoneCount) -> Option<PlainCell> {
         let (PlainCell { opened, added, subtracted }, cell) = (self.cell, theirs.cell);
         let (added, subtracted) = (added.max(cell.added), subtracted.max(cell.subtracted));
-        let is_later = stamp > self.dot.stamp && cell.opened == opened;
+        let is_later = stamp > self.written && cell.opened == opened;
         (is_later && theirs.created <= self.created).then_some(PlainCell {
             opened,
             added,
@@ -34,7 +34,7 @@ impl PackedCount {
 
     /// The field with only this count, if the dot is within the range.
     fn part_in(&self, range: &DotRange) -> Option<Member<Field>> {
-        let tag = Tag::new(self.dot.stamp, range.replica);
+        let tag = Tag::new(self.written, range.replica);
         (tag.stamp > range.since).then(|| Member::of_count(tag, self.alone(self.cell)))
     }
 }
@@ -63,18 +63,23 @@ impl Packed<Field> {
 
     /// Merges a field with only a later count of the replica with the index `by`.
     #[inline]
-    pub(super) fn merge_count(
+    pub(super) fn merge_field(
         &mut self,
         name: &[u8],
         theirs: &Member<Field>,
         by: u16,
     ) -> Option<()> {
-        let (tag, count) = theirs.only_count_of(self.replica(by.into()))?;
-        let (Found { record, span, .. }, base) = (self.locate(name).ok()?, self.created());
-        let (known, mut room) = (record.count_of(by, base)?, ROOM);
-        let merged = (tag.stamp, known.merged(tag.stamp, count)?);
-        let changed = record.with_count(&known, merged, base, &mut room)?;
-        self.put_record(Ok(span), changed);
+        let (Tag { stamp, .. }, count) = theirs.only_count_of(self.replica(by.into()))?;
+        self.rewrite_count(name, (by, stamp), |known| known.merged(stamp, count)).map(drop)
+    }
+
+    /// Merges a delta that has a later count of its sender, and no causal gap.
+    #[inline]
+    pub(super) fn merge_count(&mut self, delta: &CountDelta<'_>) -> Option<()> {
+        let CountDelta { created, range, name, count } = *delta;
+        let (by, stamp) = (self.sender_of(range, created)?, range.upto);
+        self.rewrite_count(name, (by as u16, stamp), |known| known.merged(stamp, count))?;
+        self.raise_seen_at(by, stamp);
         Some(())
     }
 
@@ -89,11 +94,8 @@ impl Packed<Field> {
     ) -> Option<(Stamp, LoneCount)> {
         let me = self.known_index_of(write.replica()).filter(|me| *me == self.drained_by())?;
         (self.takes(write) && self.reports_nothing()).then_some(())?;
-        let (Found { record, span, .. }, base) = (self.locate(name).ok()?, self.created());
-        let (known, mut room) = (record.count_of(me as u16, base)?, ROOM);
-        let (since, added) = (self.drained().stamp, (write.stamp(), known.cell.plus(by)?));
-        let changed = record.with_count(&known, added, base, &mut room)?;
-        self.put_record(Ok(span), changed);
+        let since = Some(self.drained().stamp).filter(|since| *since < write.stamp())?;
+        let known = self.rewrite_count(name, (me as u16, write.stamp()), |it| it.cell.plus(by))?;
         self.put_seen(me, write.stamp());
         self.put_drained(me, write.stamp());
         Some((since, known.alone(known.cell)))

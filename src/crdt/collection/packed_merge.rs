@@ -3,6 +3,7 @@
 use super::layout::packed::Upsert;
 use super::packed_conversion::creator_of;
 use super::packed_deltas::is_changed;
+use super::tracking::DotRange;
 use super::{CollectionDelta, Member, Packed, Value};
 use headcount_base::{Replica, Stamp};
 
@@ -71,15 +72,22 @@ impl<V: Value> Packed<V> {
         has_changed: &mut bool,
         mut merge: impl FnMut(&mut Self, &[u8], &Member<V>, u16) -> Option<()>,
     ) -> Option<()> {
-        let range = delta.only_range().filter(|_| delta.created <= self.created())?;
-        let by = self.known_index_of(range.replica).filter(|by| *by != self.drained_by())?;
-        (self.is_tracked() && self.seen(by) >= range.since).then_some(())?;
+        let range = delta.only_range()?;
+        let by = self.sender_of(range, delta.created)?;
         for (name, theirs) in &delta.members {
             merge(self, name, theirs, by as u16)?;
             *has_changed = true;
         }
         self.raise_seen_at(by, range.upto);
         Some(())
+    }
+
+    /// The index of the sender of a delta that has no causal gap, and no later creation stamp.
+    #[inline(always)]
+    pub(super) fn sender_of(&self, range: DotRange, created: Stamp) -> Option<usize> {
+        let by = self.known_index_of(range.replica).filter(|by| *by != self.drained_by())?;
+        (created <= self.created() && self.is_tracked() && self.seen(by) >= range.since)
+            .then_some(by)
     }
 
     /// Adds the dots of a replica up to a stamp to the causal context. Returns `None` if the header

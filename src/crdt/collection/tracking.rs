@@ -113,6 +113,11 @@ impl DeltaTracking {
         self.busy.map(NonZeroU64::get)
     }
 
+    /// The running digest, if it has been computed.
+    pub(crate) fn known_digest(&mut self) -> Option<&mut u64> {
+        self.digest.get_mut()
+    }
+
     /// The running digest, if there is one and it covers this member.
     fn digest_with(&mut self, name: &[u8]) -> Option<&mut u64> {
         self.digest.get_mut().filter(|_| self.busy.is_none_or(|it| it.get() != hash_name(name)))

@@ -49,6 +49,13 @@ impl UnsentMembers {
         }
     }
 
+    /// Adds changed members. The next [`UnsentMembers::add`] checks whether they are too many.
+    pub(crate) fn append(&mut self, more: &mut Vec<Name>) {
+        if let UnsentMembers::Names(names) | UnsentMembers::From(_, names) = self {
+            names.append(more);
+        }
+    }
+
     /// Like [`UnsentMembers::add`], but repeated changes of a member count as one.
     pub(crate) fn add_distinct(&mut self, name: &[u8], known: usize) {
         let most = known.saturating_mul(2);

@@ -4,7 +4,7 @@ use super::dots::{Dot, DotState};
 use super::encoded_members::{EncodedMembers, LONG_DELTA};
 use super::member::Member;
 use super::tracking::DotRange;
-use super::{Collection, CollectionDelta, Expiry, Value};
+use super::{Collection, CollectionDelta, CountDelta, Expiry, Value};
 use crate::ReplicaMap;
 use crate::wire::{Decoder, Encoder, flag_if};
 use headcount_base::codec::Malformed;
@@ -145,6 +145,26 @@ impl<'a, V: Value> CollectionDelta<'a, V> {
             self.put_in_order()?;
         }
         Ok(())
+    }
+}
+
+impl<'a> CountDelta<'a> {
+    /// Reads a hash like [`CollectionDelta::read`]. Returns `None` if it has another shape.
+    #[inline(always)]
+    pub(crate) fn read(from: &mut Decoder<'a>) -> Result<Option<CountDelta<'a>>, Malformed> {
+        if from.byte()? != CREATED | DOT_RANGE {
+            return Ok(None);
+        }
+        let created = from.stamp()?;
+        let (replica, since, upto) = (from.replica()?, from.stamp()?, from.stamp()?);
+        if from.varint()? != 1 || upto == Stamp::NEVER {
+            return Ok(None);
+        }
+        let (name, range) = (from.bytes()?, DotRange { replica, since, upto });
+        if from.replica_and(DOT_BITS)? != (replica, LIVE) || from.stamp()? != upto {
+            return Ok(None);
+        }
+        Ok(from.lone_count(replica)?.map(|count| CountDelta { created, range, name, count }))
     }
 }
 

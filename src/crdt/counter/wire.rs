@@ -1,6 +1,7 @@
 //! Binary encoding of counters, for peers and for the disk.
 
 use super::Counter;
+use crate::LoneCount;
 use crate::wire::{Decoder, Encoder, flag_if};
 use crate::{
     Count, CounterCell, DeadlineRegister, FloatCell, Overlays, Plain, PlainCell, Register,
@@ -208,6 +209,20 @@ impl<'a> Decoder<'a> {
                 return Ok(true);
             }
         }
+    }
+
+    /// Reads a counter that has only the increments of `writer`. Returns `None` for any other.
+    #[inline(always)]
+    pub(crate) fn lone_count(&mut self, writer: Replica) -> Result<Option<LoneCount>, Malformed> {
+        if self.byte()? != CREATED | CELLS {
+            return Ok(None);
+        }
+        let (created, (replica, flags)) = (self.stamp()?, self.replica_and(CELL_BITS)?);
+        if flags & (MORE | RESET) != 0 || replica != writer {
+            return Ok(None);
+        }
+        let cell = self.plain_cell(flags, created)?;
+        Ok(((cell.added, cell.subtracted) != (0, 0)).then_some(LoneCount { created, cell }))
     }
 
     /// Reads a cell without reset parts, after its replica and its `flags`.

@@ -210,8 +210,8 @@ impl Counting for Field {
         let Some(mut cells) = PackedCells::of(from.value, from.base()) else {
             return Field::unpack(from).own(me);
         };
-        let own = cells.find(|(index, ..)| from.replica(*index) == me);
-        own.map(|(_, cell, _)| cell.to_cell().contribution()).unwrap_or_default()
+        let own = cells.find(|(index, _)| from.replica(*index) == me);
+        own.map(|(_, cell)| cell.to_cell().contribution()).unwrap_or_default()
     }
 }
 

@@ -3,8 +3,8 @@
 use super::Key;
 use crate::wire::{Decoder, Encoder};
 use crate::{
-    Compact, Count, Counter, DeadlineRegister, Field, FieldCount, Kind, LocalContribution, Members,
-    MembersDelta, Plain, StringPatch,
+    Compact, Count, CountDelta, Counter, DeadlineRegister, Field, FieldCount, Kind,
+    LocalContribution, Members, MembersDelta, Plain, StringPatch,
 };
 use headcount_base::{Stamp, Tag};
 use std::borrow::Cow;
@@ -38,6 +38,8 @@ pub enum DecodedState<'a> {
     Count(Count),
     /// The id, the deadline and the only collection of a key's only incarnation.
     Members(Tag, DeadlineRegister, MembersDelta<'a>),
+    /// As `Members`, for a hash with one count of one field.
+    FieldCount(Tag, DeadlineRegister, CountDelta<'a>),
     Key(Box<Key>),
 }
 
@@ -85,6 +87,9 @@ impl DecodedState<'_> {
             DecodedState::Members(id, deadline, delta) => {
                 delta.max_stamp().max(deadline.tag().stamp).max(id.stamp)
             }
+            DecodedState::FieldCount(id, deadline, delta) => {
+                delta.max_stamp().max(deadline.tag().stamp).max(id.stamp)
+            }
             DecodedState::Key(key) => key.max_stamp(),
         }
     }
@@ -93,6 +98,7 @@ impl DecodedState<'_> {
     pub fn for_each_member_name<'s>(&'s self, visit: &mut dyn FnMut(&'s [u8])) {
         match self {
             DecodedState::Members(.., delta) => delta.for_each_name(visit),
+            DecodedState::FieldCount(.., delta) => visit(delta.name()),
             DecodedState::Key(key) => key.for_each_member_name(visit),
             DecodedState::Plain(_) | DecodedState::Count(_) => {}
         }
@@ -111,6 +117,9 @@ impl DecodedState<'_> {
             DecodedState::Count(count) => count.to_key(),
             DecodedState::Members(id, deadline, delta) => {
                 Key::single(id, deadline, Counter::default(), delta.into_collections())
+            }
+            DecodedState::FieldCount(id, deadline, delta) => {
+                DecodedState::Members(id, deadline, delta.to_members()).into_key()
             }
             DecodedState::Key(key) => *key,
         }

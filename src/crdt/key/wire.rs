@@ -3,7 +3,8 @@
 use super::{DecodedState, Delta, Key, KeyDelta};
 use crate::wire::{Decoder, Encoder, flag_if};
 use crate::{
-    Collections, Count, Counter, DeadlineRegister, Incarnation, Kind, MembersDelta, Plain,
+    Collections, Count, CountDelta, Counter, DeadlineRegister, Incarnation, Kind, MembersDelta,
+    Plain,
 };
 use headcount_base::Tag;
 use headcount_base::codec::Malformed;
@@ -187,12 +188,19 @@ impl<'a> Decoder<'a> {
         };
         let Some(kind) = kind else { return Ok(false) };
         let (id, deadline) = self.head(flags)?;
+        let start = self.checkpoint();
+        if kind == Kind::Hash {
+            if let Some(delta) = CountDelta::read(self)? {
+                *state = DecodedState::FieldCount(id, deadline, delta);
+                return Ok(true);
+            }
+            self.roll_back(start.clone());
+        }
         if let Some(empty) = MembersDelta::empty(kind) {
             *state = DecodedState::Members(id, deadline, empty);
             let DecodedState::Members(.., delta) = state else { return Ok(false) };
             return delta.read(self).map(|()| true);
         }
-        let start = self.checkpoint();
         *state = DecodedState::Count(Count { id, deadline, ..Count::default() });
         if let DecodedState::Count(count) = state
             && self.read_count(count)?

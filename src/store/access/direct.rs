@@ -13,7 +13,9 @@ use crate::scope::Author;
 use crate::table::{Keyspace, Shard, ShardUse, load_shard, shard_count};
 use headcount_base::prefetch;
 use headcount_config::EventClasses;
+use headcount_crdt::Write;
 use smallvec::SmallVec;
+use std::sync::atomic::Ordering::Relaxed;
 
 /// Maximum number of keys that are accessed together. More would not overlap more cache misses.
 pub const DIRECT_MAX_KEYS: usize = 16;
@@ -47,6 +49,8 @@ pub(super) enum HeldShard<'k> {
     /// key's own.
     Shared(&'k Shard, Option<&'k Entry>),
     Exclusive(&'k mut Shard),
+    /// A shard that has lent a set and allows nothing but renewals, and the write for these.
+    Lent(&'k Shard, &'k Write),
 }
 
 /// A lookup in progress: the key's shard, its hash, and the first entry whose hash may match.
@@ -72,7 +76,7 @@ impl Keyspace {
         let number = |key: &KeyRef<'_>| self.lock_of(*key) as usize % shard_count();
         let is_one_key = requests.iter().all(|(key, _)| key.hash == requests[0].0.hash);
         let will_mark = access.will_write && self.history.tracks_changes();
-        if !is_one_key {
+        if !is_one_key || requests.len() == 1 {
             let usage = if will_mark { ShardUse::Write } else { ShardUse::Read };
             requests.iter().for_each(|(key, _)| load_shard(&shards[number(key)], usage));
         }
@@ -101,23 +105,43 @@ impl Keyspace {
             probes.push((shard, key.hash, None));
         }
         if is_one_key {
-            let entry = probes.first().and_then(|(shard, hash, _)| shard.probe(*hash));
-            probes.iter_mut().for_each(|probe| probe.2 = entry);
+            find_one(&mut probes);
         } else {
             find(&mut probes, will_mark);
+            if access.will_write && self.recording.has_sums.load(Relaxed) {
+                probes.iter().for_each(|(shard, ..)| shard.sums.lock().prefetch());
+            }
         }
-        let access_time = self.access_clock.time(access.now_ms);
-        let context = &DirectContext { keyspace: self, access, access_time };
+        let context = &DirectContext::new(self, access);
         for (done, ((key, request), (shard, _, candidate))) in
             requests.iter().zip(&probes).enumerate()
         {
-            let shard = HeldShard::Shared(shard, *candidate);
-            if !run(request, &mut DirectKey { context, shard, key: *key }) {
+            if !run(request, &mut context.key(*key, HeldShard::Shared(shard, *candidate))) {
                 return done;
             }
         }
         probes.len()
     }
+}
+
+impl<'k> DirectContext<'k> {
+    #[inline]
+    pub(super) fn new(keyspace: &'k Keyspace, access: DirectAccess) -> DirectContext<'k> {
+        DirectContext { keyspace, access, access_time: keyspace.access_clock.time(access.now_ms) }
+    }
+
+    #[inline]
+    pub(super) fn key(&'k self, key: KeyRef<'k>, shard: HeldShard<'k>) -> DirectKey<'k> {
+        DirectKey { context: self, shard, key }
+    }
+}
+
+/// Finds the candidate entry of lookups that all have the same key.
+#[inline]
+fn find_one(probes: &mut [Probe<'_>]) {
+    let first = probes.first().inspect(|(shard, hash, _)| shard.load_bucket(*hash));
+    let entry = first.and_then(|(shard, hash, _)| shard.probe(*hash));
+    probes.iter_mut().for_each(|probe| probe.2 = entry);
 }
 
 /// Finds the candidate entry of each lookup, and prefetches it. `will_mark` says that the entries
@@ -224,11 +248,11 @@ impl DirectKey<'_> {
         Ok(entry)
     }
 
-    /// The entry of the key, visible or not.
+    /// The entry of the key, visible or not. A lent shard shows none.
     fn found(&self) -> Option<&Entry> {
         let KeyRef { name, hash, .. } = self.key;
         match self.shard {
-            HeldShard::Shared(_, None) => None,
+            HeldShard::Shared(_, None) | HeldShard::Lent(..) => None,
             HeldShard::Shared(_, Some(entry)) if *entry.name == *name => Some(entry),
             _ => self.shard().find(hash, name),
         }
@@ -237,13 +261,13 @@ impl DirectKey<'_> {
     #[inline]
     fn shard(&self) -> &Shard {
         match &self.shard {
-            HeldShard::Shared(shard, _) => shard,
+            HeldShard::Shared(shard, _) | HeldShard::Lent(shard, _) => shard,
             HeldShard::Exclusive(shard) => shard,
         }
     }
 
     /// Counts an access for the eviction policies.
-    fn note_use(&self, entry: &Entry) {
+    pub(super) fn note_use(&self, entry: &Entry) {
         if !self.context.access.author.no_touch {
             entry.usage.note(self.context.access_time);
         }
@@ -252,7 +276,10 @@ impl DirectKey<'_> {
     /// The entry of the key if it is visible. The lookup counts as an access for eviction.
     #[inline(always)]
     fn entry(&self) -> Result<Option<&Entry>, AccessError> {
-        let Some(entry) = self.found() else { return Ok(None) };
+        let Some(entry) = self.found() else {
+            let is_lent = matches!(self.shard, HeldShard::Lent(..));
+            return if is_lent { Err(AccessError::NeedsExclusive) } else { Ok(None) };
+        };
         let now_ms = self.context.access.now_ms;
         // Expired data has to be purged first.
         if entry.first_expiry_ms() <= now_ms {

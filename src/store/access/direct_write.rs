@@ -12,7 +12,7 @@ use crate::forms::{AccessError, Entry, PARTLY_DIRTY, StoredType};
 use crate::key::KeyRef;
 use crate::locks::WaitPolicy;
 use crate::scope::{ChangeOutcome, EntryWrite, LoggedRemovals, MemberHooks, Notice, Written};
-use crate::table::{Keyspace, Shard};
+use crate::table::{Keyspace, RenewalGuard, Shard, ShardUse, load_shard};
 use headcount_crdt::{Compact, Deadline, Field, MemberDeadline, Write};
 use smallvec::SmallVec;
 
@@ -20,7 +20,9 @@ const NEEDS_SCOPE: AccessError = AccessError::NeedsExclusive;
 
 impl Keyspace {
     /// As [`Keyspace::access_directly`], with each shard locked exclusively in its turn.
-    /// `member_of` names the member that a request will probably change.
+    /// `member_of` names the member that a request will probably change. If threads wait for each
+    /// other to write a large set, it is lent to them. A request that `run` then refuses is passed
+    /// to it once more, with exclusive access.
     pub fn write_directly<T>(
         &self,
         access: DirectAccess,
@@ -36,27 +38,67 @@ impl Keyspace {
         hashes.dedup();
         if hashes.len() > 1 {
             self.prefetch(first.db, &hashes, true);
+        } else {
+            load_shard(self.shard(self.lock_of(*first)), ShardUse::Write);
         }
-        let access_time = self.access_clock.time(access.now_ms);
-        let (context, mut done) = (&DirectContext { keyspace: self, access, access_time }, 0);
+        let (context, mut done) = (DirectContext::new(self, access), 0);
         for of_key in requests.chunk_by(|(one, _), (next, _)| one.hash == next.hash) {
-            let shard = self.shard(self.lock_of(of_key[0].0));
-            let locked = self.locks.write(shard, WaitPolicy::Briefly);
-            let Some(mut shard) = locked.filter(|_| !self.is_flushing()) else { break };
-            if let [(key, _), _, ..] = of_key
-                && let Some(members) = shard.probe(key.hash).and_then(|it| it.state.members())
-            {
-                members.load_members(&mut of_key.iter().filter_map(|(_, it)| member_of(it)));
-            }
-            for (key, request) in of_key {
-                let shard = HeldShard::Exclusive(&mut shard);
-                if !run(request, &mut DirectKey { context, shard, key: *key }) {
-                    return done;
-                }
-                done += 1;
+            let count = context.write_key(of_key, &member_of, &mut run);
+            done += count;
+            if count < of_key.len() {
+                break;
             }
         }
         done
+    }
+}
+
+impl DirectContext<'_> {
+    /// Runs requests whose keys have the same hash, and returns how many it has.
+    #[inline]
+    fn write_key<T>(
+        &self,
+        requests: &[(KeyRef<'_>, T)],
+        member_of: &impl Fn(&T) -> Option<&[u8]>,
+        run: &mut impl FnMut(&T, &mut DirectKey<'_>) -> bool,
+    ) -> usize {
+        let (keyspace, mut rest) = (self.keyspace, requests);
+        let Some((last, last_request)) = requests.last() else { return 0 };
+        let lock = keyspace.shard(keyspace.lock_of(*last));
+        let has_waited = lock.is_written();
+        let locked = match lock.lock_to_renew(&keyspace.locks).filter(|_| !keyspace.is_flushing()) {
+            None => None,
+            Some(RenewalGuard::Exclusive(shard)) => Some(shard),
+            Some(RenewalGuard::Lent(shard)) => {
+                let write = keyspace.write(self.access.now_ms);
+                while let [(key, request), later @ ..] = rest
+                    && run(request, &mut self.key(*key, HeldShard::Lent(&shard, &write)))
+                {
+                    rest = later;
+                }
+                drop(shard);
+                let exclusive = || lock.write_within(&keyspace.locks, WaitPolicy::Briefly);
+                rest.first().and_then(|_| exclusive()).filter(|_| !keyspace.is_flushing())
+            }
+        };
+        let Some(mut shard) = locked else { return requests.len() - rest.len() };
+        lock.set_written(true);
+        shard.load_bucket(last.hash);
+        if rest.len() > 1
+            && let Some(members) = shard.probe(last.hash).and_then(|it| it.state.members())
+        {
+            members.load_members(&mut rest.iter().filter_map(|(_, it)| member_of(it)));
+        }
+        while let [(key, request), later @ ..] = rest
+            && run(request, &mut self.key(*key, HeldShard::Exclusive(&mut shard)))
+        {
+            rest = later;
+        }
+        lock.set_written(false);
+        if has_waited && rest.is_empty() && member_of(last_request).is_some() {
+            lock.lend(shard, keyspace, *last);
+        }
+        requests.len() - rest.len()
     }
 }
 
@@ -67,6 +109,13 @@ impl DirectKey<'_> {
         members: &[&[u8]],
         deadline: MemberDeadline,
     ) -> Result<usize, AccessError> {
+        if let (HeldShard::Lent(shard, write), [member]) = (&self.shard, members) {
+            let (keyspace, access) = (self.context.keyspace, self.context.access);
+            let renewed = shard.renew_lent(keyspace, (self.key, member), deadline, write);
+            self.note_use(renewed.ok_or(NEEDS_SCOPE)?);
+            keyspace.notify_change(shard, self.key, access.author.client);
+            return Ok(0);
+        }
         let in_place = |set: &mut Compact<()>, write: &Write| {
             let [member] = members else { return None };
             set.renew(write, member, deadline).map(|()| 0)

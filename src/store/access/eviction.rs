@@ -165,7 +165,8 @@ impl Evictor<'_> {
         let of_shards = self.databases_to_evict().into_iter().flat_map(|db| {
             let shards = self.keyspace.shards_in_use(db).iter();
             let wait = WaitPolicy::UntilBusy;
-            let readable = shards.filter_map(move |shard| self.keyspace.locks.read(shard, wait));
+            let readable =
+                shards.filter_map(move |shard| shard.read_within(&self.keyspace.locks, wait));
             readable.filter_map(move |shard| criteria.candidate(&shard, start, db))
         });
         of_shards.max_by_key(|candidate| candidate.rank)

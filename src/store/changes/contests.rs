@@ -19,7 +19,7 @@ impl Contests<'_> {
             DecodedState::Plain(plain) => plain.base.is_some(),
             DecodedState::Members(.., delta) => matches!(delta, MembersDelta::Stream(_)),
             DecodedState::Key(_) => true,
-            DecodedState::Count(_) => false,
+            DecodedState::Count(_) | DecodedState::FieldCount(..) => false,
         };
         if !may_contest {
             return;

@@ -15,7 +15,7 @@ use crate::table::{AT_ONCE, Dirty, Garbage, Keyspace, Shard, db_of, lock_number,
 use headcount_base::derived_key::Derived;
 use headcount_base::{Replica, Stamp, Tag, is_planted};
 use headcount_crdt::{
-    Collections, Counter, DeadlineRegister, Delta, Key, LocalContribution, Members, Plain,
+    Collections, Counter, DeadlineRegister, Delta, Key, LocalContribution, Members, Plain, Write,
 };
 use serde::{Deserialize, Serialize};
 
@@ -89,7 +89,8 @@ impl Keyspace {
         sink: &mut dyn FnMut(Drained<'_>),
     ) {
         let active = self.active_writers.lock().clone();
-        let mut drain = Drain { keyspace: self, active, target, sink, garbage: Vec::new() };
+        let (garbage, write_of_sums) = (Vec::new(), None);
+        let mut drain = Drain { keyspace: self, active, target, sink, garbage, write_of_sums };
         match extent {
             DrainExtent::Whole => drain.all_shards(),
             DrainExtent::BesideScript => drain.shards_beside_script(),
@@ -108,6 +109,8 @@ struct Drain<'a> {
     sink: &'a mut dyn FnMut(Drained<'_>),
     /// Flushed shards, which are freed after all locks are released.
     garbage: Vec<Garbage>,
+    /// The write that adds pending sums to their histories.
+    write_of_sums: Option<Write>,
 }
 
 impl<'a> Drain<'a> {
@@ -224,7 +227,9 @@ impl<'a> Drain<'a> {
     ) -> RwLockWriteGuard<'a, Shard> {
         if let DrainTarget::Peers { now_ms } = self.target {
             let db = db_of(lock);
-            self.keyspace.drain_sums(db, &mut shard, now_ms, &mut |name, delta, since| {
+            let write = *self.write_of_sums.get_or_insert_with(|| self.keyspace.write(now_ms));
+            let since = Stamp(write.stamp().0.saturating_sub(1));
+            self.keyspace.drain_sums(db, &mut shard, &write, &mut |name, delta| {
                 let baseline = Some(Baseline { own: LocalContribution::default(), since });
                 (self.sink)(Drained { db, name, delta, baseline, is_multi_key: false });
             });

@@ -3,7 +3,7 @@
 
 use super::merge_hooks::has_tokens;
 use crate::forms::{EXPIRED, Entry, MergeContext, State};
-use crate::key::KeyRef;
+use crate::key::{KeyRef, may_have_tokens};
 use crate::locks::sync::RwLockWriteGuard;
 use crate::scope::Mode;
 use crate::table::{Cause, Change, EntrySummary, Keyspace, Shard};
@@ -135,6 +135,10 @@ impl Keyspace {
             self.conclude(shard, (key, position), change, now_ms);
             return Some(MergeOutcome { has_changed, ..MergeOutcome::USUAL });
         }
+        if let DecodedState::FieldCount(id, deadline, delta) = theirs {
+            let theirs = DecodedState::Members(*id, *deadline, delta.to_members());
+            return self.merge_in_place(shard, key, &theirs, now_ms);
+        }
         let before = position.map_or(EntrySummary::NOTHING, |_| EntrySummary::of(entry));
         if before.next_sweep_ms <= now_ms || entry.flags.has(EXPIRED) {
             return None;
@@ -167,6 +171,7 @@ impl Keyspace {
         let needs_more = match theirs {
             DecodedState::Members(.., MembersDelta::List(_)) => self.history.chunks_lists(),
             DecodedState::Members(.., delta) => has_tokens(key, delta),
+            DecodedState::FieldCount(..) => may_have_tokens(key.db, key.name),
             DecodedState::Key(_) | DecodedState::Plain(_) | DecodedState::Count(_) => false,
         };
         let stable = &shard.stable_deadlines;

@@ -10,7 +10,7 @@ use super::usage::AccessStats;
 use headcount_base::name_table::Named;
 use headcount_base::{Name, Replica, ReplicaIndex, prefetch};
 use headcount_crdt::StringValue;
-use headcount_crdt::{Deadline, Key, Kind, Tombstones, Write};
+use headcount_crdt::{Compact, Deadline, Key, Kind, Tombstones, Write};
 
 /// The expiry time of what never expires.
 pub(crate) const NEVER_EXPIRES: u64 = u64::MAX;
@@ -83,14 +83,11 @@ impl Entry {
             return true;
         }
         self.load_state();
-        !self.is_compact()
+        !self.is_compact() || matches!(*self.state, State::Hash(Compact::Full(_)))
     }
 
     pub(crate) fn load_second_step(&self) {
-        self.load_state();
-        if !self.state.load_box() {
-            self.load_parts();
-        }
+        if self.state.load_box() { self.load_state() } else { self.load_parts() }
     }
 
     /// Prefetches the contributions to a counter, or the causal context of a large hash, once

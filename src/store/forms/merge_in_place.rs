@@ -13,8 +13,8 @@ use super::{EXPIRED, VISIBLE};
 use headcount_base::derived_key::Derived;
 use headcount_base::{Replica, Tag};
 use headcount_crdt::{
-    Count, Deadline, DeadlineRegister, DecodedState, Incarnation, MembersDelta, Merged, Plain,
-    Tombstones,
+    Compact, Count, Deadline, DeadlineRegister, DecodedState, Field, Incarnation, MembersDelta,
+    Merged, Plain, Tombstones,
 };
 
 /// What a merge needs to know about the node and the entry.
@@ -82,15 +82,26 @@ impl Entry {
                 set.merge_renewals(delta, has_changed)
             }
             DecodedState::Members(id, deadline, MembersDelta::Hash(delta)) => {
-                // The values in the other derived keys matter to the recorder.
-                let is_history = Derived::History.may_name(&self.name);
-                let is_derived = self.name.starts_with(b"hc:");
-                (is_history == is_derived && is_same(self, *id, deadline)).then_some(())?;
-                let State::Hash(hash) = self.state.in_place()? else { return None };
-                hash.merge_counts(delta, is_history, has_changed)
+                is_same(self, *id, deadline).then_some(())?;
+                self.counted_hash()?.0.merge_counts(delta, has_changed)
+            }
+            DecodedState::FieldCount(id, deadline, delta) => {
+                is_same(self, *id, deadline).then_some(())?;
+                let (hash, is_history) = self.counted_hash()?;
+                hash.merge_count(delta, is_history).map(|()| *has_changed = true)
             }
             _ => None,
         }
+    }
+
+    /// The key's only collection, if it is a hash, and whether it is a history. The values in other
+    /// derived keys matter to the recorder, so these return `None`.
+    #[inline]
+    fn counted_hash(&mut self) -> Option<(&mut Compact<Field>, bool)> {
+        let is_history = Derived::History.may_name(&self.name);
+        (is_history == self.name.starts_with(b"hc:")).then_some(())?;
+        let State::Hash(hash) = self.state.in_place()? else { return None };
+        Some((hash, is_history))
     }
 
     /// Whether the key is visible, and nothing in it has expired.

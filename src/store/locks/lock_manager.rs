@@ -1,10 +1,10 @@
 //! The locks that come before those of the shards, and how long a thread waits for any of them.
 //!
 //! Locks are taken in this order: the script lock, the replication engine's lock (not held here),
-//! the multi-key lock, shards by ascending number, a shard's list of dirty entries, the lock on new
-//! databases, and the lists of the keyspace, which are locked one at a time. A thread that merges
-//! states from a peer holds the script lock shared, the engine, the multi-key lock exclusively, and
-//! one shard at a time.
+//! the multi-key lock, shards by ascending number, a stripe of a lent set or a shard's list of
+//! dirty entries, the lock on new databases, and the lists of the keyspace, which are locked one at
+//! a time. A thread that merges states from a peer holds the script lock shared, the engine, the
+//! multi-key lock exclusively, and one shard at a time.
 //!
 //! The script lock keeps scripts apart from operations on several shards. A script may touch any
 //! key, and does not declare which. So it cannot lock its shards in ascending order, as commands on
@@ -179,8 +179,13 @@ impl LockManager {
         lock.try_write().or_else(|| self.wait(wait, |time| write_for(lock, time)))
     }
 
+    /// Repeats an `attempt` to take a lock within some time, until `wait` gives up.
     #[cold]
-    fn wait<G>(&self, wait: WaitPolicy, attempt: impl Fn(Duration) -> Option<G>) -> Option<G> {
+    pub(crate) fn wait<G>(
+        &self,
+        wait: WaitPolicy,
+        attempt: impl Fn(Duration) -> Option<G>,
+    ) -> Option<G> {
         if wait == WaitPolicy::Never {
             return None;
         }

@@ -17,8 +17,8 @@ impl<'k> Guard<'k> {
     fn lock(keyspace: &'k Keyspace, lock: u32, mode: Mode, wait: WaitPolicy) -> Option<Guard<'k>> {
         let shard = keyspace.shard(lock);
         match mode {
-            Mode::Shared => keyspace.locks.read(shard, wait).map(Guard::Shared),
-            Mode::Exclusive => keyspace.locks.write(shard, wait).map(Guard::Exclusive),
+            Mode::Shared => shard.read_within(&keyspace.locks, wait).map(Guard::Shared),
+            Mode::Exclusive => shard.write_within(&keyspace.locks, wait).map(Guard::Exclusive),
         }
     }
 

@@ -18,6 +18,7 @@ use super::recording::Recording;
 use super::removals::Removals;
 use super::shard::Shard;
 use super::shard_count::shard_count;
+use super::shard_lock::ShardLock;
 use super::slots::{Digests, SlotDigests};
 use super::stats::{DatabaseStats, KeyspaceStats, RemovalCounts};
 use super::unflushed::UnflushedShards;
@@ -26,7 +27,7 @@ use super::write_signal::WriteSignal;
 use crate::forms::{AccessClock, Entry, NEVER_EXPIRES, VISIBLE};
 use crate::key::{FUNCTIONS, KeyRef, TOKENS, is_hidden};
 use crate::locks::LockManager;
-use crate::locks::sync::{self, RwLock, RwLockReadGuard};
+use crate::locks::sync::{self, RwLockReadGuard};
 use crate::watchers::{Observed, StaleWatchers, Wakeups};
 use crossbeam::utils::CachePadded;
 use headcount_base::clock::Clock;
@@ -36,7 +37,7 @@ use parking_lot::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
-type Shards = Box<[CachePadded<RwLock<Shard>>]>;
+type Shards = Box<[CachePadded<ShardLock>]>;
 
 /// A database that has been written to.
 pub(crate) struct Database {
@@ -296,7 +297,7 @@ impl Keyspace {
         u32::from(key.db) * shard_count() as u32 + shard as u32
     }
 
-    pub(crate) fn shard(&self, lock: u32) -> &RwLock<Shard> {
+    pub(crate) fn shard(&self, lock: u32) -> &ShardLock {
         let (db, shard) = (lock as usize / shard_count(), lock as usize % shard_count());
         // SELECT, MOVE, COPY and SWAPDB refuse unknown databases; the last one is only a fallback.
         let last = || &self.databases[self.databases.len() - 1];
@@ -332,7 +333,7 @@ impl Keyspace {
     }
 
     /// The shards of a database; none if it was never written to.
-    pub(crate) fn shards_in_use(&self, db: u16) -> &[CachePadded<RwLock<Shard>>] {
+    pub(crate) fn shards_in_use(&self, db: u16) -> &[CachePadded<ShardLock>] {
         self.database(usize::from(db)).map_or(&[], |database| &database.shards)
     }
 
@@ -405,9 +406,7 @@ pub(crate) fn db_of(lock: u32) -> u16 {
 
 fn make_database() -> Database {
     Database {
-        shards: (0..shard_count())
-            .map(|_| CachePadded::new(RwLock::new(Shard::default())))
-            .collect(),
+        shards: (0..shard_count()).map(|_| CachePadded::new(ShardLock::default())).collect(),
         dirty: DirtyShards::default(),
         digests: SlotDigests::default(),
     }

@@ -3,11 +3,12 @@
 //! An entry is reached in steps, each of which is a cache miss: shard, bucket, entry, state. Before
 //! each key is merged, one step is begun for each of the next few keys, so that no step waits.
 
+use super::ShardLock;
 use super::keyspace::Keyspace;
 use super::prefetch::AT_ONCE;
 use super::shard::{Shard, ShardUse, load_shard};
 use super::shard_count::shard_count;
-use crate::locks::sync::RwLock;
+use crate::forms::Entry;
 use crossbeam::utils::CachePadded;
 use headcount_base::hash::SHARD_SHIFT;
 use headcount_base::prefetch;
@@ -20,28 +21,23 @@ pub struct Lookahead<'k> {
     keyspace: &'k Keyspace,
     db: u16,
     hashes: &'k [u64],
-    /// Empty if the keys are prefetched in groups, because a history needs further steps.
-    shards: &'k [CachePadded<RwLock<Shard>>],
-    /// One bit for each key, modulo 64, which is set if its state needs one more step.
+    /// Empty under the model checker.
+    shards: &'k [CachePadded<ShardLock>],
+    /// One bit for each key, modulo 64, which is set if its state needs further steps.
     is_deep: u64,
 }
 
 impl<'k> Lookahead<'k> {
     pub fn new(keyspace: &'k Keyspace, db: u16, hashes: &'k [u64]) -> Lookahead<'k> {
-        let has_steps = keyspace.recording.rules().is_none() && !cfg!(feature = "model");
-        let shards = if has_steps { keyspace.shards_in_use(db) } else { &[] };
+        let shards = if cfg!(feature = "model") { &[] } else { keyspace.shards_in_use(db) };
         Lookahead { keyspace, db, hashes, shards, is_deep: 0 }
     }
 
     /// Precedes the merge of the key with this index. The caller holds no shard.
     #[inline]
     pub fn advance(&mut self, at: usize) {
-        if at.is_multiple_of(AT_ONCE)
-            && (at == 0 || self.shards.is_empty())
-            && self.hashes.len() > 1
-        {
-            let end = self.hashes.len().min(at + AT_ONCE);
-            self.keyspace.prefetch(self.db, &self.hashes[at..end], false);
+        if at == 0 && self.hashes.len() > 1 {
+            self.keyspace.prefetch(self.db, &self.hashes[..self.hashes.len().min(AT_ONCE)], false);
         }
         if let Some((shard, _)) = self.key(at + 5 * DISTANCE) {
             load_shard(shard, ShardUse::Merge);
@@ -52,18 +48,19 @@ impl<'k> Lookahead<'k> {
             shard.probe(hash).is_some_and(|entry| entry.load_first_step())
         });
         self.is_deep |= u64::from(is_deep == Some(true)) << ((at + 2 * DISTANCE) % 64);
-        let bit = 1 << ((at + DISTANCE) % 64);
-        if self.is_deep & bit != 0 {
-            self.is_deep &= !bit;
-            self.step(at + DISTANCE, |shard, hash| {
-                shard.probe(hash).map(|it| it.load_second_step())
-            });
+        if self.is_deep & 1 << ((at + DISTANCE) % 64) != 0 {
+            self.step(at + DISTANCE, |shard, hash| shard.probe(hash).map(Entry::load_second_step));
         }
+        let bit = 1 << ((at + 1) % 64);
+        if self.is_deep & bit != 0 && self.keyspace.recording.rules().is_some() {
+            self.step(at + 1, |shard, hash| shard.probe(hash).map(|it| it.load_minute(None)));
+        }
+        self.is_deep &= !bit;
     }
 
     /// The shard and the hash of a key, unless it was among the first group.
     #[inline(always)]
-    fn key(&self, at: usize) -> Option<(&'k RwLock<Shard>, u64)> {
+    fn key(&self, at: usize) -> Option<(&'k ShardLock, u64)> {
         let hash = *self.hashes.get(at).filter(|_| at >= AT_ONCE)?;
         Some((self.shards.get((hash >> SHARD_SHIFT) as usize % shard_count())?, hash))
     }
@@ -72,6 +69,6 @@ impl<'k> Lookahead<'k> {
     #[inline(always)]
     fn step<R>(&self, at: usize, load: impl FnOnce(&Shard, u64) -> R) -> Option<R> {
         let (shard, hash) = self.key(at)?;
-        shard.try_read().map(|shard| load(&shard, hash))
+        shard.peek().map(|shard| load(&shard, hash))
     }
 }

@@ -53,7 +53,7 @@ impl Keyspace {
             let usage = if will_write { ShardUse::Write } else { ShardUse::Merge };
             hashes.iter().for_each(|&hash| load_shard(shard(hash), usage));
             let mut held: SmallVec<[(RwLockReadGuard<'_, Shard>, u64); AT_ONCE]> = SmallVec::new();
-            held.extend(hashes.iter().filter_map(|&hash| Some((shard(hash).try_read()?, hash))));
+            held.extend(hashes.iter().filter_map(|&hash| Some((shard(hash).peek()?, hash))));
             let entries = load_entries(held.iter().map(|(shard, hash)| (&**shard, *hash)));
             if will_write && self.history.tracks_changes() {
                 held.iter().for_each(|(shard, _)| shard.dirty().lock().prefetch_end());
@@ -76,7 +76,7 @@ impl Keyspace {
         let all = self.shards_in_use(db);
         let shards = shards.iter().filter_map(|shard| all.get(*shard));
         shards.clone().for_each(|shard| load_shard(shard, ShardUse::Write));
-        let held: SmallVec<[_; AT_ONCE]> = shards.filter_map(|shard| shard.try_read()).collect();
+        let held: SmallVec<[_; AT_ONCE]> = shards.filter_map(|shard| shard.peek()).collect();
         held.iter().for_each(|shard| shard.dirty().lock().prefetch());
         let mut keys: SmallVec<[(&Shard, u64); AT_ONCE * OF_EACH]> = SmallVec::new();
         for shard in &held {

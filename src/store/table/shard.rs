@@ -3,14 +3,15 @@
 use super::expiry::ExpirySweep;
 use super::expiry_tree::ExpiryTree;
 use super::fingerprints::Fingerprints;
+use super::loan::Loan;
 use super::mark::{Dirty, DirtyList};
 use super::pending_sums::PendingSums;
 use super::prefetch::{AT_ONCE, OF_EACH, load_entries};
 use super::removals::Removal;
+use super::shard_lock::ShardLock;
 use super::stable_deadlines::StableDeadlines;
 use crate::forms::{DIRTY, Entry, HAS_TOMBSTONES, NEVER_EXPIRES, VISIBLE};
 use crate::key::KeyRef;
-use crate::locks::sync::RwLock;
 use crate::watchers::WatchTable;
 use headcount_base::hash::hash_name;
 use headcount_base::name_table::NameTable;
@@ -51,6 +52,7 @@ pub(crate) struct Shard {
     /// The latest GC epoch in which this shard has dropped tombstones or found an expiry causally
     /// stable; 0 if there was none since startup.
     pub(crate) collected: GcEpoch,
+    pub(super) loan: Option<Box<Loan>>,
 }
 
 /// How much of a shard an operation reads.
@@ -64,13 +66,13 @@ pub(crate) enum ShardUse {
 
 /// Prefetches a shard's lock, and the fields that an operation reads.
 #[inline]
-pub(crate) fn load_shard(shard: &RwLock<Shard>, usage: ShardUse) {
+pub(crate) fn load_shard(shard: &ShardLock, usage: ShardUse) {
     let end = match usage {
         ShardUse::Read => offset_of!(Shard, stable_deadlines),
         ShardUse::Merge => offset_of!(Shard, dirty) - size_of::<Vec<u64>>(),
         ShardUse::Write => offset_of!(Shard, expiry_tree),
     };
-    prefetch_start(shard, size_of::<usize>() + end);
+    prefetch_start(shard, ShardLock::HEAD_BYTES + end);
 }
 
 impl Shard {
@@ -102,6 +104,12 @@ impl Shard {
     #[inline]
     pub(crate) fn position(&self, hash: u64, name: &[u8]) -> Option<usize> {
         self.table.position(hash, |entry| *entry.name == *name)
+    }
+
+    /// The position of an entry whose name has this hash, and is accepted by `is_it`.
+    #[inline]
+    pub(crate) fn position_where(&self, hash: u64, is_it: impl Fn(&[u8]) -> bool) -> Option<usize> {
+        self.table.position(hash, |entry| is_it(&entry.name))
     }
 
     /// The position of an entry that is marked as dirty, found by its hash alone.

@@ -62,7 +62,7 @@ impl<'k> Watchers<'k> {
     /// the shard.
     pub(crate) fn remove_watcher(self, key: KeyRef<'_>, watcher: Watcher) {
         let lock = self.keyspace.lock_of(key);
-        match self.keyspace.locks.write(self.keyspace.shard(lock), WaitPolicy::UntilBusy) {
+        match self.keyspace.shard(lock).write_within(&self.keyspace.locks, WaitPolicy::UntilBusy) {
             Some(mut shard) => shard.remove_watcher(key.hash, &watcher),
             None => self.keyspace.stale_watchers.lock().push((lock, key.hash, watcher)),
         }

@@ -40,7 +40,9 @@ fn decode_told(batch: &[u8]) -> Result<Vec<Key>, Malformed> {
                 match &state {
                     DecodedState::Plain(plain) => one.delta(&Delta::Plain(*plain)),
                     DecodedState::Count(count) => one.delta(&Delta::Count(count)),
-                    DecodedState::Members(..) | DecodedState::Key(_) => one.key(&key),
+                    DecodedState::Members(..)
+                    | DecodedState::FieldCount(..)
+                    | DecodedState::Key(_) => one.key(&key),
                 }
                 other.key(&key);
                 assert_eq!(one.finish(), other.finish(), "written alike");

@@ -21,16 +21,16 @@ use crate::collection::Value;
 use crate::collection::dots::{Dot, DotState};
 use crate::collection::expiry::{self, Expiry};
 use crate::collection::member::Member;
-use headcount_base::codec::{Reader, put_varint, varint_len};
+use headcount_base::codec::{Reader, put_varint};
 use headcount_base::{Replica, Stamp, Tag};
 use smallvec::SmallVec;
 use std::ops::Range;
 
-const REPLICA_MASK: u8 = 0b111;
+pub(super) const REPLICA_MASK: u8 = 0b111;
 /// The value of the replica bits that says that the index follows as a varint.
-const FAR_REPLICA: u8 = REPLICA_MASK;
-const HAS_DEADLINE: u8 = 1 << 3;
-const HAS_MORE_DOTS: u8 = 1 << 4;
+pub(super) const FAR_REPLICA: u8 = REPLICA_MASK;
+pub(super) const HAS_DEADLINE: u8 = 1 << 3;
+pub(super) const HAS_MORE_DOTS: u8 = 1 << 4;
 /// The flag in the first dot that says that the body has a baseline.
 const HAS_BASELINE: u8 = 1 << 5;
 /// The two highest bits of the first dot hold the kind of the value.
@@ -90,19 +90,7 @@ impl Iterator for PackedDots<'_> {
     }
 }
 
-impl PackedDots<'_> {
-    /// The number of bytes that follow the dots which have been read.
-    pub(in crate::collection) fn bytes_left(&self) -> usize {
-        self.reader.rest().len()
-    }
-}
-
 impl PackedDot {
-    /// The number of bytes before the dot's stamp.
-    pub(in crate::collection) fn head_len(self) -> usize {
-        if self.by < FAR_REPLICA.into() { 1 } else { 1 + varint_len(self.by.into()) }
-    }
-
     #[inline(always)]
     fn tag(self, header: &PackedHeader) -> Tag {
         Tag::new(self.stamp, header.replica(self.by))
@@ -176,10 +164,10 @@ impl<'a> RecordBody<'a> {
         self.values(&self.0[self.dots_len()..]).0
     }
 
-    /// The value, once all `dots` have been read.
+    /// The value, of which `rest` are the bytes after the dots.
     #[inline]
-    pub(in crate::collection) fn value_after(self, dots: &PackedDots<'a>) -> PackedValue<'a> {
-        self.values(dots.reader.rest()).0
+    pub(super) fn value_in(self, rest: &'a [u8]) -> PackedValue<'a> {
+        self.values(rest).0
     }
 
     /// The value before this node's unsent increments, if the body stores that.

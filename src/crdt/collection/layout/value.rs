@@ -127,8 +127,12 @@ impl<'a> PackedValue<'a> {
         body::read_stamp(reader, base)
     }
 
+    #[inline(always)]
     pub(crate) fn skip_stamp(reader: &mut Reader<'_>) {
-        body::read_stamp(reader, Stamp::NEVER);
+        match reader.rest().first() {
+            Some(0) => _ = reader.byte(),
+            _ => reader.skip_varints(2),
+        }
     }
 
     /// Reads the number that is the last part of a value.

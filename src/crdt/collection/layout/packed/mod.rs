@@ -14,6 +14,7 @@
 //!
 //! Numbers are little-endian. The block exists only in memory, so its format may change.
 
+mod counts;
 mod header;
 mod records;
 mod sequence;

@@ -3,6 +3,7 @@
 //! spare a search most comparisons of names.
 
 use super::super::body::{self, PackedDot, PackedHeader};
+use super::super::counts::{NewCount, PackedCount, ROOM};
 use super::super::record::{self, PackedRecord, part_at};
 use super::super::{PackedValue, Unpacker};
 use crate::collection::Value;
@@ -237,11 +238,21 @@ impl<V: Value> MemberBlock<V> {
         Some(())
     }
 
-    /// Replaces a record by one of the same name, which begins with its length.
-    pub(super) fn replace(&mut self, position: &BlockPosition, record: &[u8]) {
-        if let BlockPosition::Record(span) = position {
-            self.records.splice(span.start + 1..span.end, record);
+    /// Replaces a count that the record at a position has. Returns `None` if nothing has changed.
+    #[inline]
+    pub(super) fn put_count(
+        &mut self,
+        position: &BlockPosition,
+        known: &PackedCount,
+        new: NewCount,
+    ) -> Option<()> {
+        let BlockPosition::Record(span) = position else { return None };
+        if known.overwrite(&mut self.records[span.clone()], new).is_none() {
+            let (record, mut room) = (PackedRecord::at(&self.records, span.start + 1).0, ROOM);
+            let changed = record.with_count(known, new, &mut room)?;
+            self.records.splice(span.start + 1..span.end, changed);
         }
+        Some(())
     }
 
     pub(crate) fn remove(&mut self, position: &BlockPosition) {

@@ -1,8 +1,7 @@
 //! Rewrites the count of one replica in a table of fields.
 
-use super::super::counts::{PackedCount, ROOM};
+use super::super::counts::{NewCount, PackedCount};
 use super::{MemberRef, MemberTable};
-use crate::collection::Member;
 use crate::{Field, PlainCell};
 use headcount_base::Tag;
 
@@ -18,10 +17,9 @@ impl MemberTable<Field> {
         let location = self.locate(name);
         let MemberRef::Packed(record, header) = self.at(&location)? else { return None };
         let known = record.count_of(header.index_of(tag.replica)?, header.base)?;
-        let (cell, mut room) = (edit(&known)?, ROOM);
-        let changed = record.with_count(&known, (tag.stamp, cell), header.base, &mut room)?;
-        self.note_stamps(location.block, &Member::written(tag, Field::default()));
-        self.blocks[location.block].replace(&location.position, changed);
+        let new = NewCount::of(tag.stamp, edit(&known)?, header.base)?;
+        self.blocks[location.block].put_count(&location.position, &known, new)?;
+        self.note_tag(location.block, tag);
         Some(known)
     }
 }

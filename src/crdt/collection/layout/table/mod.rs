@@ -11,6 +11,7 @@ mod block;
 mod counts;
 mod scan;
 mod stamps;
+mod stripes;
 
 use super::super::Value;
 use super::super::member::Member;
@@ -23,6 +24,7 @@ use headcount_base::hash::hash_name;
 use headcount_base::{Name, prefetch};
 pub(crate) use scan::scan_position;
 use smallvec::SmallVec;
+pub(in crate::collection) use stripes::{StripedTable, TableStripe};
 
 /// The average number of members in a block. More would save memory, but a search reads half a
 /// block.
@@ -66,6 +68,23 @@ impl TableLocation {
 /// The hash bit that decides the next split in a table with this many blocks.
 fn next_bit(blocks: usize) -> usize {
     1 << blocks.ilog2()
+}
+
+/// The block of the member with this hash, in a table with this many blocks.
+#[inline]
+fn block_of(hash: u64, blocks: usize) -> usize {
+    let mask = blocks.next_power_of_two() - 1;
+    let block = hash as usize & mask;
+    if block < blocks { block } else { block & mask >> 1 }
+}
+
+impl PackedDot {
+    /// A dot that can replace another one in a table with this header.
+    #[inline]
+    fn in_table(dot: Dot, header: &PackedHeader) -> Option<PackedDot> {
+        let by = header.index_of(dot.replica).filter(|_| header.replicas.len() < 0x80)?;
+        Some(PackedDot { by, stamp: dot.stamp, expiry: dot.expiry() })
+    }
 }
 
 impl<V: Value> MemberTable<V> {
@@ -173,15 +192,13 @@ impl<V: Value> MemberTable<V> {
         location: &TableLocation,
         new: Dot,
     ) -> Option<()> {
-        let by = self.header.index_of(new.replica).filter(|_| self.header.replicas.len() < 0x80)?;
-        let dot = PackedDot { by, stamp: new.stamp, expiry: new.expiry() };
+        let dot = PackedDot::in_table(new, &self.header)?;
         self.blocks.get_mut(location.block)?.replace_dot(
             &location.position,
             dot,
             self.header.base,
         )?;
-        self.bounds.iter_mut().for_each(|bounds| bounds.include(new.tag()));
-        self.note_written(location.block);
+        self.note_tag(location.block, new.tag());
         Some(())
     }
 
@@ -262,10 +279,7 @@ impl<V: Value> MemberTable<V> {
     }
 
     fn block_of(&self, hash: u64) -> usize {
-        let blocks = self.blocks.len();
-        let mask = blocks.next_power_of_two() - 1;
-        let block = hash as usize & mask;
-        if block < blocks { block } else { block & mask >> 1 }
+        block_of(hash, self.blocks.len())
     }
 
     /// Gives up the insertion order, so that a search reads few members.

@@ -21,7 +21,7 @@ pub(super) struct StampBounds {
 }
 
 /// The time of a stamp in units of about a second.
-fn time_of(stamp: Stamp) -> u64 {
+pub(super) fn time_of(stamp: Stamp) -> u64 {
     stamp.ms() >> 10
 }
 
@@ -60,6 +60,13 @@ impl<V: Value> MemberTable<V> {
             self.begin_bounds();
         }
         self.bounds.iter_mut().for_each(|bounds| bounds.extend(member));
+        self.note_written(block);
+    }
+
+    /// Records the tag of a dot that has replaced another one in a block.
+    #[inline]
+    pub(super) fn note_tag(&mut self, block: usize, tag: Tag) {
+        self.bounds.iter_mut().for_each(|bounds| bounds.include(tag));
         self.note_written(block);
     }
 
