@@ -151,7 +151,7 @@ impl PeerSync {
         self.last_round_ms
     }
 
-    /// Begins a round with this number, and returns the first question. `holds` is what this node
+    /// Begins a round with this number, and returns the first questions. `holds` is what this node
     /// has of each batch log. There is no `page` if the peer knows no transfers.
     pub(crate) fn begin_round(
         &mut self,
@@ -162,8 +162,11 @@ impl PeerSync {
     ) -> Vec<EncodedFrame> {
         (self.was_requested, self.last_round_ms) =
             (std::mem::take(&mut self.is_requested), now.mono_ms);
+        // Further keys with gaps may be large, too. If they have the same members on both nodes,
+        // the round would pass them over, and they would take another one.
+        let named = (!self.large.is_empty()).then(|| self.request_by_name()).flatten();
         let client = self.client.insert(SyncClient::new(round, page, now.mono_ms));
-        client.ask(vec![SyncQuestion::Roots { holds }])
+        named.into_iter().chain(client.ask(vec![SyncQuestion::Roots { holds }])).collect()
     }
 
     /// Continues the suspended round. Its next step asks the open questions again.
@@ -297,7 +300,11 @@ impl PeerSync {
     /// are none, a request is open, or a round is under way that may bring them anyway.
     pub(crate) fn request_gap_keys(&mut self) -> Option<EncodedFrame> {
         let awaits_round = self.is_pulling() || self.is_suspended() || !self.large.is_empty();
-        if !self.requested.is_empty() || self.gap_keys.is_empty() || awaits_round {
+        if awaits_round { None } else { self.request_by_name() }
+    }
+
+    fn request_by_name(&mut self) -> Option<EncodedFrame> {
+        if !self.requested.is_empty() || self.gap_keys.is_empty() {
             return None;
         }
         let mut bytes = 0;
