@@ -231,7 +231,7 @@ impl PeerConnection {
     ) -> Result<(), ConnectionError> {
         let shared = &self.shared;
         let affected = shared.engine_with_keys(beside, |engine, keyspace, now| {
-            engine.receive(keyspace, self.id, frame.kind, &frame.payload, now)
+            engine.receive(keyspace, self.id, frame, now)
         })?;
         match affected {
             Affected::Sender => shared.follow_up_with(self.peer),

@@ -113,6 +113,7 @@ pub(crate) fn settings(config: &Config, id: NodeIdentity) -> ReplicationSettings
         seeds: config.cluster_peer.clone(),
         tick_ms: TICK_MS,
         window_bytes: usize::try_from(config.cluster_lag.window_bytes).unwrap_or(usize::MAX),
+        unsent_kept_ms: 1_000,
         notes_max: 1 << 20,
         garbage_budget_bytes: config.cluster_lag.garbage_budget_bytes,
         folds_writers: config.cluster_lag.folds_writers,

@@ -70,6 +70,8 @@ pub struct ReplicationSettings {
     pub tick_ms: u64,
     /// Bytes of batches that are kept for peers that lag.
     pub window_bytes: usize,
+    /// How long a drain that is larger than that waits to be sent to a peer that keeps up.
+    pub unsent_kept_ms: u64,
     /// Maximum number of baselines that are kept for batches that have left the window. Beyond it,
     /// a removed node has to examine every key when it rejoins.
     pub notes_max: usize,
@@ -132,6 +134,7 @@ impl ReplicationSettings {
             seeds: Vec::new(),
             tick_ms: 5,
             window_bytes: 1 << 20,
+            unsent_kept_ms: 1_000,
             notes_max: 1 << 20,
             garbage_budget_bytes: 16 << 20,
             folds_writers: true,

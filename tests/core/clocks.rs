@@ -58,10 +58,7 @@ impl Clocked {
         reader.push(&frame.encode(0));
         let frame = reader.next_frame().expect("a good frame").expect("a whole one");
         let now = self.now(ms);
-        self.node
-            .engine
-            .receive(&self.node.keyspace, connection, frame.kind, &frame.payload, now)
-            .map(drop)
+        self.node.engine.receive(&self.node.keyspace, connection, &frame, now).map(drop)
     }
 
     /// Returns the next frame for a connection, as the node's release would send it.

@@ -31,6 +31,7 @@ fn node(node: u32) -> (ReplicationEngine, Keyspace) {
         seeds: Vec::new(),
         tick_ms: 5,
         window_bytes: WINDOW_BYTES,
+        unsent_kept_ms: 1_000,
         notes_max: 1 << 20,
         garbage_budget_bytes: 16 << 20,
         folds_writers: true,
@@ -87,7 +88,7 @@ fn hand_over(
         let mut reader = FrameReader::new(1 << 30);
         reader.push(&frame.encode(0));
         let frame = reader.next_frame().expect("a good frame").expect("a whole one");
-        let received = to.receive(keyspace, connection, frame.kind, &frame.payload, at(ms));
+        let received = to.receive(keyspace, connection, &frame, at(ms));
         received.expect("it is understood");
     }
 }

@@ -32,6 +32,7 @@ fn node(id: u32) -> Node {
         seeds: Vec::new(),
         tick_ms: 5,
         window_bytes: 64 << 20,
+        unsent_kept_ms: 1_000,
         notes_max: 1 << 20,
         garbage_budget_bytes: 16 << 20,
         folds_writers: true,
@@ -134,7 +135,7 @@ fn pump(connection: ConnectionId, from: &mut Node, to: &mut Node, ms: u64) {
 
 fn hand(connection: ConnectionId, frame: &EncodedFrame, to: &mut Node, ms: u64) {
     let frame = open(frame);
-    let received = to.engine.receive(&to.keyspace, connection, frame.kind, &frame.payload, at(ms));
+    let received = to.engine.receive(&to.keyspace, connection, &frame, at(ms));
     received.expect("it is taken");
 }
 
@@ -261,7 +262,9 @@ fn ask_named(b: &mut Node, keys: Vec<(u16, Vec<u8>)>) -> (u32, usize) {
     while b.engine.traffic().next_frame(2).is_some() {}
     let ask = ControlMessage::Ask(SyncRequest { round: 0, what: SyncQuestion::Named { keys } });
     let bytes = postcard::to_stdvec(&ask).expect("bytes");
-    b.engine.receive(&b.keyspace, 1, KIND_CONTROL, &bytes, at(5)).expect("a question");
+    b.engine
+        .receive(&b.keyspace, 1, &PeerFrame::new(KIND_CONTROL, bytes), at(5))
+        .expect("a question");
     // The answer follows the batches that were drained before it was given.
     let mut frames = std::iter::from_fn(|| b.engine.traffic().next_frame(2));
     let frame = frames.find(|frame| frame.kind() == KIND_STATES).expect("an answer");
@@ -281,7 +284,9 @@ fn states_go_out_behind_all_that_was_drained_before_they_were_read() {
     let ask =
         SyncRequest { round: 0, what: SyncQuestion::Named { keys: vec![(0, b"key".to_vec())] } };
     let bytes = postcard::to_stdvec(&ControlMessage::Ask(ask)).expect("bytes");
-    b.engine.receive(&b.keyspace, 1, KIND_CONTROL, &bytes, at(5)).expect("a question");
+    b.engine
+        .receive(&b.keyspace, 1, &PeerFrame::new(KIND_CONTROL, bytes), at(5))
+        .expect("a question");
     let kinds: Vec<u8> =
         std::iter::from_fn(|| b.engine.traffic().next_frame(2)).map(|f| f.kind()).collect();
     assert_eq!(kinds, [KIND_BATCH, KIND_STATES]);
@@ -376,4 +381,31 @@ fn who_hears_that_a_node_is_gone_compares_with_the_others() {
     pump(3, &mut c, &mut a, 100);
     talk(&mut a, &mut b, [1, 2], 105);
     assert_eq!(rounds(&a), before + 1);
+}
+
+#[test]
+fn a_batch_is_logged_as_short_as_it_has_arrived() {
+    let (mut a, mut b, mut records) = (node(1), node(2), Vec::new());
+    let mut write_log = |b: &mut Node, ms| {
+        while let Some(group) = b.engine.persistence().take_record_group(&b.keyspace, at(ms)) {
+            records.extend(group.records);
+            b.engine.persistence().note_durable(group.number);
+        }
+    };
+    dial(1, &mut a, &mut b, 1);
+    dial(2, &mut b, &mut a, 1);
+    b.engine.persistence().keep_journal();
+    a.set(b"long", &[b'x'; 100_000]);
+    a.tick(10);
+    pump(1, &mut a, &mut b, 10);
+    write_log(&mut b, 20);
+    assert!(records.iter().map(|it| it.payload.len()).sum::<usize>() < 5_000);
+    let (again, mut replay) = (node(2), headcount_replication::replay::JournalReplay::default());
+    for record in &records {
+        replay
+            .apply(&again.keyspace, record.kind, &record.payload, at(30).wall_ms)
+            .expect("a record");
+    }
+    assert!(again.has(b"long", 30));
+    assert_eq!(again.keyspace.states().get(0, b"long"), a.keyspace.states().get(0, b"long"));
 }

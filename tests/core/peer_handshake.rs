@@ -73,7 +73,7 @@ fn welcome(proven: &Proven) -> PeerFrame {
 fn altered(frame: &PeerFrame, alter: impl FnOnce(&mut Vec<u8>)) -> PeerFrame {
     let mut payload = frame.payload.to_vec();
     alter(&mut payload);
-    PeerFrame { kind: frame.kind, payload: payload.into() }
+    PeerFrame::new(frame.kind, payload)
 }
 
 fn error_of<T>(result: Result<T, Rejected>) -> (HandshakeError, Option<PeerFrame>) {
@@ -181,20 +181,20 @@ fn a_proof_cannot_be_reflected() {
     // messages. The nonces are the same in both directions.
     let (_, _, proof) = proof("secret", "secret");
     for kind in [WELCOME, proof.kind] {
-        let reflected = PeerFrame { kind, payload: proof.payload.clone() };
+        let reflected = PeerFrame::new(kind, proof.payload.clone());
         let (again, _, _) = self::proof("secret", "secret");
         assert!(again.answered(&reflected).is_err(), "{kind:#x}");
     }
     let (_, proven) = proven();
     let welcome = welcome(&proven);
-    let reflected = PeerFrame { kind: proof.kind, payload: welcome.payload.clone() };
+    let reflected = PeerFrame::new(proof.kind, welcome.payload.clone());
     let (_, greeted, _) = self::proof("secret", "secret");
     assert_eq!(error_of(greeted.proven(&reflected)).0, HandshakeError::Secret);
 }
 
 #[test]
 fn a_peer_of_another_version_is_told_so() {
-    let newer = |kind| PeerFrame { kind, payload: vec![3, b'?'].into() };
+    let newer = |kind| PeerFrame::new(kind, vec![3, b'?']);
     let (error, reply) = error_of(acceptor("secret").greeted(&newer(HELLO)));
     assert_eq!(error, HandshakeError::Version { version: 3 });
     assert_eq!(reply.map(|reply| (reply.kind, reply.payload[0])), Some((CHALLENGE, 2)));
@@ -249,7 +249,7 @@ proptest! {
 
     #[test]
     fn any_message_is_read_or_refused(kind in 0xF0u8..0xF6, payload in vec(any::<u8>(), 0..80)) {
-        let frame = PeerFrame { kind, payload: payload.into() };
+        let frame = PeerFrame::new(kind, payload);
         prop_assert!(acceptor("secret").greeted(&frame).is_err() || kind == HELLO);
         prop_assert!(dialler("secret").challenged(&frame).is_err() || kind == CHALLENGE);
         let (challenged, greeted, _) = proof("secret", "secret");

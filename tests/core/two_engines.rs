@@ -147,7 +147,7 @@ fn the_last_words_of_a_memory_do_not_count_for_the_next() {
         let mut reader = FrameReader::new(1 << 30);
         reader.push(&frame.encode(0));
         let frame = reader.next_frame().expect("a good frame").expect("a whole one");
-        let received = b.engine.receive(&b.keyspace, 1, frame.kind, &frame.payload, at(1_004));
+        let received = b.engine.receive(&b.keyspace, 1, &frame, at(1_004));
         assert_eq!(received, Err(InputFault::Superseded));
     }
     assert!(b.engine.traffic().take_closings().iter().any(|(connection, _)| *connection == 1));
@@ -247,4 +247,26 @@ fn a_batch_beyond_the_window_is_fetched_before_it_is_durable() {
     mesh.nodes[0].count(b"views", 10_000);
     mesh.run(10_000..11_500);
     assert_eq!(mesh.nodes[1].value(b"views", 11_500), "1");
+}
+
+#[test]
+fn a_peer_that_keeps_up_needs_no_round_for_a_batch_beyond_the_window() {
+    let mut mesh = Mesh::default();
+    for node in [1, 2] {
+        let settings =
+            ReplicationSettings { window_bytes: 1, unsent_kept_ms: 1_000, ..settings(node, node) };
+        mesh.join(Node::with(settings, 0), 0);
+    }
+    mesh.run(0..10_000);
+    let status = |node: &Node| node.engine.inspection().status_without_keys(at(10_000));
+    let rounds = status(&mesh.nodes[1]).sync_rounds;
+    mesh.nodes[0].count(b"views", 10_000);
+    // The connection has no turn for a while, as if the batch waited for the disk.
+    (10_000..10_100).step_by(5).for_each(|ms| mesh.nodes[0].tick(ms));
+    mesh.run(10_100..10_150);
+    assert_eq!(mesh.nodes[1].value(b"views", 10_150), "1");
+    assert_eq!(
+        (status(&mesh.nodes[1]).sync_rounds, status(&mesh.nodes[0]).window_bytes),
+        (rounds, 0)
+    );
 }

@@ -35,12 +35,14 @@ fn reads_have_the_writes_of_both_groups_while_keys_move() {
     for_all_seeds(|seed| play(seed, WITH_GROUPS));
 }
 
-/// The sets are large and busy, so each anti-entropy round takes seconds. Two batches overflow the
-/// window.
+/// The sets are large and busy, pages are tiny, and the links have much jitter. Two batches
+/// overflow the window.
 #[test]
 fn reads_recover_although_rounds_are_slow() {
-    for seed in [740_002, 740_011, 740_020] {
-        assert_eq!(play(seed, WITH_GROUPS), Ok(()), "{seed}");
+    let with_groups = [740_002, 740_011, 740_020].map(|seed| (seed, WITH_GROUPS));
+    let others = [(740_101, OF_THE_NETWORK), (740_026, OF_NODES)];
+    for (seed, troubles) in with_groups.into_iter().chain(others) {
+        assert_eq!(play(seed, troubles), Ok(()), "{seed}");
     }
 }
 

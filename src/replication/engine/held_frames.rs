@@ -10,7 +10,7 @@ use super::ReplicationEngine;
 use crate::caller::{InputFault, Now};
 use crate::peers::{HeldFrame, HeldFrames};
 use crate::wire::message::{ControlMessage, KIND_CONTROL, SyncQuestion, SyncReply, SyncRequest};
-use crate::wire::{Packet, VersionVector, vector};
+use crate::wire::{Packet, PeerFrame, VersionVector, vector};
 use headcount_base::{NodeId, Replica};
 use headcount_store::Keyspace;
 use std::collections::BTreeSet;
@@ -67,7 +67,7 @@ impl ReplicationEngine {
                     && let Some(frame) = self.take_released(node, now)
                 {
                     bytes += size_of::<HeldFrame>() + frame.payload.len();
-                    if let Err(fault) = self.receive_held(keyspace, node, &frame, now) {
+                    if let Err(fault) = self.receive_held(keyspace, node, frame, now) {
                         self.peers.close_incoming(node, &fault.to_string());
                     }
                 }
@@ -139,11 +139,13 @@ impl ReplicationEngine {
         let (states, others): (Vec<_>, Vec<_>) = frames.partition(is_merged);
         let blocked = keyspace.merge_together();
         self.merger.is_blocking = true;
-        let merged = states.iter().try_for_each(|it| self.receive_held(keyspace, node, it, now));
+        let merged =
+            states.into_iter().try_for_each(|it| self.receive_held(keyspace, node, it, now));
         self.merger.is_blocking = false;
         drop(blocked);
         self.held_mut(node).map(std::mem::take);
-        let rest = |()| others.iter().try_for_each(|it| self.receive_held(keyspace, node, it, now));
+        let rest =
+            |()| others.into_iter().try_for_each(|it| self.receive_held(keyspace, node, it, now));
         match merged.and_then(rest) {
             Ok(()) if self.view.is_in_my_group(node) => self.versions.note_commands(upto),
             Ok(()) => {}
@@ -162,12 +164,12 @@ impl ReplicationEngine {
         &mut self,
         keyspace: &Keyspace,
         node: NodeId,
-        frame: &HeldFrame,
+        frame: HeldFrame,
         now: Now,
     ) -> Result<(), InputFault> {
         let peer = self.peers.get(&node).and_then(|peer| peer.incoming_id().zip(peer.replica()));
         let (connection, sender) = peer.ok_or(InputFault::Superseded)?;
-        self.receive_in_order(keyspace, (connection, sender), frame.kind, &frame.payload, now)
-            .map(drop)
+        let frame = PeerFrame::new(frame.kind, frame.payload);
+        self.receive_in_order(keyspace, (connection, sender), &frame, now).map(drop)
     }
 }

@@ -10,7 +10,7 @@ use crate::peers::PeerState;
 use crate::status::Health;
 use crate::versions::VersionReports;
 use crate::wire::{MemberState, Service, VersionVector};
-use headcount_base::{MonoMs, NodeId};
+use headcount_base::NodeId;
 use headcount_store::Keyspace;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -125,10 +125,13 @@ impl ReplicationEngine {
         let held = |node| self.peers.get(&node).map_or(0, |peer| peer.holds(me));
         let all_hold = self.view.others().map(|entry| held(entry.node)).min().unwrap_or(0);
         let (settings, memory) = (self.identity.settings(), keyspace.memory.get());
-        let is_connected = self.peers.values().any(|peer| peer.outgoing_id().is_some());
+        let unsent = self.peers.iter().filter_map(|(node, peer)| {
+            peer.next_batch(self.outbound.batch_log(), self.view.is_in_my_group(*node))
+        });
         let limits = WindowLimits {
             bytes: absence::window_bytes(settings, memory),
-            unsent_ms: if is_connected { now.mono_ms } else { MonoMs::NEVER },
+            first_unsent: unsent.min(),
+            unsent_from_ms: (now.mono_ms + 1).saturating_sub(settings.unsent_kept_ms),
             useless_upto: self.useless_upto(),
             thinned_from_bytes: absence::budget_bytes(settings, memory) / 8,
             notes: settings.notes_max,

@@ -32,19 +32,17 @@ impl ReplicationEngine {
         &mut self,
         keyspace: &Keyspace,
         connection: ConnectionId,
-        kind: u8,
-        payload: &[u8],
+        frame: &PeerFrame,
         now: Now,
     ) -> Result<Affected, InputFault> {
         let (node, sender) = self.note_heard(connection, now)?;
         if self.holding.contains(&node)
-            && follows_batches(kind, payload)
+            && follows_batches(frame.kind, &frame.payload)
             && let Some(held) = self.held_mut(node).filter(|held| held.is_holding())
         {
-            held.push(kind, payload, now);
+            held.push(frame.kind, &frame.payload, now);
         } else {
-            let affected =
-                self.receive_in_order(keyspace, (connection, sender), kind, payload, now)?;
+            let affected = self.receive_in_order(keyspace, (connection, sender), frame, now)?;
             if self.holding.is_empty() {
                 return Ok(affected);
             }
@@ -58,14 +56,13 @@ impl ReplicationEngine {
         &mut self,
         keyspace: &Keyspace,
         (connection, sender): (ConnectionId, Replica),
-        kind: u8,
-        payload: &[u8],
+        frame: &PeerFrame,
         now: Now,
     ) -> Result<Affected, InputFault> {
-        let node = sender.node_id();
-        let affected = match kind {
+        let (node, payload) = (sender.node_id(), &*frame.payload);
+        let affected = match frame.kind {
             KIND_BATCH => {
-                self.receive_batch(keyspace, sender, payload, now)?;
+                self.receive_batch(keyspace, sender, frame, now)?;
                 Affected::Sender
             }
             KIND_STATES => {
@@ -158,9 +155,10 @@ impl ReplicationEngine {
         &mut self,
         keyspace: &Keyspace,
         sender: Replica,
-        payload: &[u8],
+        frame: &PeerFrame,
         now: Now,
     ) -> Result<(), InputFault> {
+        let payload = &*frame.payload;
         let (head, states) = batch::split_batch(payload)?;
         if head.epoch != sender.epoch {
             return Err(InputFault::OutOfSequence);
@@ -186,7 +184,7 @@ impl ReplicationEngine {
         self.note_foreign_writes(|| [(sender, head.seq)].into());
         self.peers.note_accepted(sender.node_id());
         if let Some(journal) = &mut self.journal {
-            journal.batch(sender.node_id(), 0, payload);
+            journal.received(sender.node_id(), frame);
         }
         let is_missing = self.versions.received(sender, head.seq, has_gap);
         if let Some(peer) = self.peers.get_mut(&sender.node_id()) {

@@ -119,9 +119,16 @@ impl ReplicationEngine {
 
     /// Fetches what a peer's last answer names, and then asks it for the calls up to `last`.
     fn inquire(&mut self, node: NodeId, last: u64, now: Now) {
+        let is_met = self.view.is_in_my_group(node)
+            && self.peers.get(&node).is_some_and(|peer| self.has_data_of(peer));
         let ReplicationEngine { synced, peers, versions, .. } = self;
         let Some(inquiry) = synced.inquiries.get_mut(&node) else { return };
-        inquiry.pass(last, |barrier| has_fetched(peers, versions, node, barrier, now));
+        inquiry.pass(last, |barrier| {
+            if is_met {
+                barrier.drop_round();
+            }
+            has_fetched(peers, versions, node, barrier, now)
+        });
         let can_answer = |peer: &&mut PeerState| peer.is_up() && peer.knows(Capability::Synced);
         let Some(peer) = peers.get_mut(&node).filter(can_answer) else { return };
         let connections: ConnectionPair = [peer.outgoing_id(), peer.incoming_id()];

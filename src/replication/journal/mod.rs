@@ -21,7 +21,7 @@ pub(crate) use replica_state::{CannotResume, Unfetched, first_stamp};
 use super::garbage::CollectorStep;
 use super::progress::DrainProgress;
 use super::wire::vector::covers;
-use super::wire::{EncodedFrame, VersionVector};
+use super::wire::{EncodedFrame, PeerFrame, VersionVector};
 use coverage::{Coverage, suspended};
 use headcount_base::{NodeId, Replica, Stamp, UnixMs};
 use headcount_store::SlotSet;
@@ -189,9 +189,17 @@ pub(crate) struct Journal {
 }
 
 impl Journal {
-    pub(crate) fn batch(&mut self, node: NodeId, kind: u8, payload: &[u8]) {
+    fn batch(&mut self, node: NodeId, kind: u8, payload: &[u8]) {
         if self.coverage.has_states() {
             self.push(BATCH | kind, [&node.get().to_le_bytes(), payload].concat());
+        }
+    }
+
+    /// Records a batch of a peer, as it has arrived.
+    pub(crate) fn received(&mut self, node: NodeId, frame: &PeerFrame) {
+        match &frame.compressed {
+            Some(compressed) => self.batch(node, COMPRESSED, compressed),
+            None => self.batch(node, 0, &frame.payload),
         }
     }
 

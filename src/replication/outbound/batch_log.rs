@@ -25,9 +25,10 @@ const DROPPED_AT_ONCE: usize = 8_192;
 pub(crate) struct WindowLimits {
     /// The maximum size of the batches.
     pub(crate) bytes: usize,
-    /// The batches drained since this time stay beyond that size, because no connection has had a
-    /// turn to send them.
-    pub(crate) unsent_ms: MonoMs,
+    /// The first batch that a connected peer, which has missed none, has yet to be sent. Its drain
+    /// does not count towards that size, unless it was before `unsent_from_ms`.
+    pub(crate) first_unsent: Option<u64>,
+    pub(crate) unsent_from_ms: MonoMs,
     /// No member will be sent the batches up to this one.
     pub(crate) useless_upto: u64,
     /// The size of the baselines of dropped batches from which further ones are thinned.
@@ -300,8 +301,7 @@ impl BatchLog {
         while let Some(front) = self.kept.front() {
             let had = front.seq <= all_have;
             let is_useless = front.seq <= limits.useless_upto && noted < DROPPED_AT_ONCE;
-            let fits = self.bytes <= limits.bytes || front.drained_ms >= limits.unsent_ms;
-            if !had && !is_useless && fits {
+            if !had && !is_useless && self.fits(front, limits) {
                 break;
             }
             let Some(front) = self.kept.pop_front() else { break };
@@ -336,6 +336,16 @@ impl BatchLog {
         self.has_excess =
             self.first_kept() <= limits.useless_upto.min(self.last) || self.bytes > limits.bytes;
         self.dropped_baselines.discard_if_confirmed(all_have);
+    }
+
+    /// Whether the kept batches, of which `front` is the first, are within the window.
+    fn fits(&self, front: &RetainedBatch, limits: WindowLimits) -> bool {
+        let is_unsent =
+            limits.first_unsent == Some(front.seq) && front.drained_ms >= limits.unsent_from_ms;
+        let drain =
+            self.kept.iter().take_while(|it| is_unsent && it.drained_ms == front.drained_ms);
+        self.bytes <= limits.bytes
+            || self.bytes - drain.map(RetainedBatch::bytes).sum::<usize>() <= limits.bytes
     }
 
     /// Whether [`BatchLog::trim`] has left memory for its next calls to free.

@@ -9,7 +9,6 @@ use crate::settings::PageSize;
 use crate::wire::batch::{self, DbKey, Deltas};
 use crate::wire::{EncodedFrame, decompress};
 use headcount_base::{Name, Stamp};
-use headcount_crdt::DecodedState;
 use headcount_store::Keyspace;
 use rand::rngs::SmallRng;
 use std::collections::BTreeMap;
@@ -54,8 +53,7 @@ impl Sample {
             let key = xxh3_64_with_seed(&name, db.into());
             let mut member = |name: &[u8]| count(xxh3_64_with_seed(name, key), Item::Member);
             match (keyspace.states().large_key(db, &name, page.small_max()), &state) {
-                (Some(_), DecodedState::Members(.., delta)) => delta.for_each_name(&mut member),
-                (Some(_), other) => other.to_key().for_each_member_name(&mut member),
+                (Some(_), state) => state.for_each_member_name(&mut member),
                 (None, _) => count(key, Item::Key((db, Name::from_slice(&name)))),
             }
         }

@@ -253,7 +253,7 @@ impl OutgoingConnection {
         last: u64,
     ) -> Option<EncodedFrame> {
         // A peer that has missed a batch needs a round, which also brings the ones that are kept.
-        if batch_log.empty_until(self.next_seq - 1, reader) + 1 < batch_log.first_kept() {
+        if self.next_batch(batch_log, reader).is_none() {
             self.skip_to(batch_log.first_kept().max(last.min(batch_log.last())));
         }
         let is_due =
@@ -284,6 +284,12 @@ impl OutgoingConnection {
         let frame = batch_log.frame(first, reader)?;
         self.note_sent(first);
         Some(frame)
+    }
+
+    /// The next batch with states that has to be sent; `None` if it has left the window.
+    pub(crate) fn next_batch(&self, batch_log: &BatchLog, reader: BatchAudience) -> Option<u64> {
+        Some(batch_log.empty_until(self.next_seq - 1, reader) + 1)
+            .filter(|seq| *seq >= batch_log.first_kept())
     }
 
     /// Leaves out the batches before `seq`. The peer notices the gap, and closes it by a round.

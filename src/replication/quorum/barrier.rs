@@ -27,7 +27,14 @@ impl Barrier {
 
     /// Makes the barrier also wait for a round that has begun after `since_ms`.
     pub(crate) fn with_round(self, since_ms: MonoMs) -> Barrier {
-        Barrier { unnumbered_ms: Some(since_ms), round_ms: self.since_ms, ..self }
+        // An earlier time is that of a round which has been requested.
+        let round_ms = if since_ms < self.since_ms { self.round_ms } else { since_ms };
+        Barrier { unnumbered_ms: Some(since_ms), round_ms, ..self }
+    }
+
+    /// Stops waiting for that round, because batch numbers now describe all that is missing.
+    pub(crate) fn drop_round(&mut self) {
+        self.unnumbered_ms = None;
     }
 
     pub(crate) fn add(&mut self, may: &VersionVector, now_ms: MonoMs) {

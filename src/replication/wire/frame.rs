@@ -143,6 +143,15 @@ fn compress<'b>(payload: &[u8], buffer: &'b mut Vec<u8>) -> Option<&'b [u8]> {
 pub struct PeerFrame {
     pub kind: u8,
     pub payload: Bytes,
+    /// The payload as it has arrived, if that was compressed.
+    pub(crate) compressed: Option<Bytes>,
+}
+
+impl PeerFrame {
+    /// A message that has arrived uncompressed.
+    pub fn new(kind: u8, payload: impl Into<Bytes>) -> PeerFrame {
+        PeerFrame { kind, payload: payload.into(), compressed: None }
+    }
 }
 
 /// Why no more frames can be read from a connection.
@@ -296,9 +305,10 @@ impl FrameReader {
     fn open(&self, header: &FrameHeader, payload: Bytes) -> Result<PeerFrame, FrameError> {
         let kind = header.kind;
         if header.flags & LZ4 == 0 {
-            return Ok(PeerFrame { kind, payload });
+            return Ok(PeerFrame::new(kind, payload));
         }
-        Ok(PeerFrame { kind, payload: decompress(&payload, self.limit_bytes)?.into() })
+        let whole = decompress(&payload, self.limit_bytes)?.into();
+        Ok(PeerFrame { kind, payload: whole, compressed: Some(payload) })
     }
 
     fn check_len(&self, bytes: usize) -> Result<(), FrameError> {

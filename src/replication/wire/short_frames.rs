@@ -82,7 +82,7 @@ impl History {
             return Err(FrameError::Damaged);
         }
         buffer.advance(buffer.len() - rest.len());
-        Ok(Some(PeerFrame { kind, payload: frame.payload().clone() }))
+        Ok(Some(PeerFrame::new(kind, frame.payload().clone())))
     }
 
     /// Returns the short form of a frame that has this header, if there is one.

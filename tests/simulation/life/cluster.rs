@@ -270,9 +270,8 @@ impl SimulatedCluster {
                 process.run(|engine, _| engine.traffic().transferred(*connection_id, bytes, now));
             }
             while let Some(frame) = connection.reader.next_frame().map_err(io::Error::other)? {
-                let received = process.run(|engine, keyspace| {
-                    engine.receive(keyspace, *connection_id, frame.kind, &frame.payload, now)
-                });
+                let received = process
+                    .run(|engine, keyspace| engine.receive(keyspace, *connection_id, &frame, now));
                 // The engine has asked to close a connection that it calls superseded.
                 if received != Err(InputFault::Superseded) {
                     received.map_err(io::Error::other)?;

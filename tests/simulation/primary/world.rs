@@ -257,10 +257,7 @@ impl World {
                 if self.drops_rounds && is_of_round(&frame) {
                     continue;
                 }
-                if engine
-                    .receive(keyspace, *connection_id, frame.kind, &frame.payload, now)
-                    .is_err()
-                {
+                if engine.receive(keyspace, *connection_id, &frame, now).is_err() {
                     faulty.push(*connection_id);
                     break;
                 }

@@ -186,7 +186,7 @@ impl World<'_> {
         let now = self.now(to);
         let Some(process) = &mut self.nodes[to].process else { return Ok(()) };
         let (engine, keyspace) = (&mut process.engine, &process.keyspace);
-        let received = engine.receive(keyspace, connection_id, frame.kind, &frame.payload, now);
+        let received = engine.receive(keyspace, connection_id, frame, now);
         let (kind, len) = (frame.kind, frame.payload.len());
         if let (KIND_BATCH, Ok(_)) = (kind, &received)
             && let Ok((head, _)) = split_batch(&frame.payload)

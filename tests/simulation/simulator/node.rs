@@ -276,6 +276,7 @@ fn settings(setting: &Setting, replica: Replica, incarnation: u64) -> Replicatio
         seeds: vec![address_of(seed)],
         tick_ms: setting.tick_ms,
         window_bytes: setting.window_bytes,
+        unsent_kept_ms: setting.unsent_kept_ms,
         notes_max: setting.notes_max,
         garbage_budget_bytes: setting.garbage_budget_bytes,
         // The oracle traces each counter cell to its commands. `ageing` has schedules that fold.

@@ -46,6 +46,8 @@ pub struct Setting {
     pub garbage_budget_bytes: u64,
     /// Whether a tiny window comes with pages so small that two members are a large collection.
     pub has_tiny_pages: bool,
+    /// With 0, a tiny window makes gaps without any fault, and so far more of them.
+    pub unsent_kept_ms: u64,
     pub sync_interval_ms: u64,
     pub forget_after_ms: u64,
     pub max_stamp_ahead_ms: u64,

@@ -210,6 +210,7 @@ impl Profile {
             notes_max: self.notes_max,
             garbage_budget_bytes: if self.trouble.absent > 0 { 0 } else { u64::MAX },
             has_tiny_pages: seed % 5 < 3,
+            unsent_kept_ms: 0,
             sync_interval_ms: random.pick(&[500, 2_000, 5_000]),
             forget_after_ms: 600_000,
             max_stamp_ahead_ms: 60_000,

@@ -77,11 +77,15 @@ pub fn play(seed: u64, troubles: &[Trouble]) -> Result<(), String> {
     fix_hash_seed();
     let mut random = Random::new(seed, 51);
     let has_groups = troubles.iter().any(|it| matches!(it, Trouble::Move | Trouble::CutInHandOver));
-    // A tiny window makes gaps. It could not hold the batches that wait for a disk.
+    // A tiny window makes gaps in faults. It could not hold the batches that wait for a disk.
     let (syncs_before_sending, window_bytes) =
         [(false, 1_000_000), (false, 500), (true, 1_000_000)][(seed % 3) as usize];
-    let setting =
-        Setting { syncs_before_sending, window_bytes, ..setting(seed, &mut random, has_groups) };
+    let setting = Setting {
+        syncs_before_sending,
+        window_bytes,
+        unsent_kept_ms: 1_000,
+        ..setting(seed, &mut random, has_groups)
+    };
     let plan = Plan { seed, setting, steps: Vec::new() };
     let (world, read_upto) = (World::new(&plan, false), vec![0; plan.setting.nodes]);
     let (writes, reads) = (Vec::new(), Vec::new());

@@ -114,6 +114,8 @@ pub fn settings(node: u32, memory: u32) -> ReplicationSettings {
         seeds: Vec::new(),
         tick_ms: 5,
         window_bytes: WINDOW_BYTES,
+        // Tests make gaps by a small window.
+        unsent_kept_ms: 0,
         notes_max: 1 << 20,
         garbage_budget_bytes: 16 << 20,
         folds_writers: true,
@@ -174,7 +176,7 @@ pub fn deliver(frame: &EncodedFrame, to: &mut Node, connection: ConnectionId, ms
     let mut reader = FrameReader::new(1 << 30);
     reader.push(&frame.encode(0));
     let frame = reader.next_frame().expect("a good frame").expect("a whole one");
-    let received = to.engine.receive(&to.keyspace, connection, frame.kind, &frame.payload, at(ms));
+    let received = to.engine.receive(&to.keyspace, connection, &frame, at(ms));
     received.expect("it is understood");
 }
 

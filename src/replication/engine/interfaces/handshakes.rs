@@ -249,7 +249,7 @@ mod tests {
     use crate::identity::ReplicaIdentity;
     use crate::settings::ReplicationSettings;
     use crate::wire::message::{ControlMessage, KIND_CONTROL, SyncQuestion};
-    use crate::wire::{ClientAddress, Resume, Service};
+    use crate::wire::{ClientAddress, PeerFrame, Resume, Service};
     use headcount_base::{MonoMs, Replica, UnixMs};
     use headcount_store::{ChangeHistory, Keyspace};
 
@@ -280,7 +280,12 @@ mod tests {
         assert!(!asks(&mut engine));
         assert_eq!(engine.inspection().status_without_keys(now).peers[0].service, Service::Loading);
         let view = ControlMessage::View(engine.view.entries().to_vec()).to_frame();
-        engine.receive(&keyspace, INCOMING, KIND_CONTROL, view.payload(), now)?;
+        engine.receive(
+            &keyspace,
+            INCOMING,
+            &PeerFrame::new(KIND_CONTROL, view.payload().clone()),
+            now,
+        )?;
         engine.tick(&keyspace, now);
         assert!(asks(&mut engine));
         Ok(())

@@ -8,7 +8,8 @@ use headcount_store::Baseline;
 fn limits(bytes: usize, notes: usize) -> WindowLimits {
     WindowLimits {
         bytes,
-        unsent_ms: MonoMs::NEVER,
+        first_unsent: None,
+        unsent_from_ms: MonoMs::ZERO,
         useless_upto: 0,
         thinned_from_bytes: u64::MAX,
         notes,
@@ -32,14 +33,14 @@ fn push(batch_log: &mut BatchLog, n: u64) {
 }
 
 #[test]
-fn a_batch_beyond_the_window_stays_until_connections_have_had_a_turn() {
-    let mut batch_log = BatchLog::default();
-    (1..=2).for_each(|n| push(&mut batch_log, n));
-    let at = |now_ms| WindowLimits { unsent_ms: MonoMs::new(now_ms), ..limits(1, 1_000) };
-    batch_log.trim(&[0..=1], at(2));
-    assert_eq!((batch_log.first_kept(), batch_log.is_freeing()), (2, true));
-    batch_log.trim(&[0..=2], at(3));
-    assert_eq!((batch_log.bytes(), batch_log.is_freeing()), (0, false));
+fn one_drain_beyond_the_window_waits_a_while_to_be_sent() {
+    for (last, unsent_from_ms, first_kept) in [(2, 2, 2), (2, 3, 3), (3, 2, 4)] {
+        let mut batch_log = BatchLog::default();
+        (1..=last).for_each(|n| push(&mut batch_log, n));
+        let (first_unsent, unsent_from_ms) = (Some(2), MonoMs::new(unsent_from_ms));
+        batch_log.trim(&[0..=1], WindowLimits { first_unsent, unsent_from_ms, ..limits(1, 1_000) });
+        assert_eq!((batch_log.first_kept(), batch_log.is_freeing()), (first_kept, first_kept == 2));
+    }
 }
 
 #[test]

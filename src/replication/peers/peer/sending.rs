@@ -113,6 +113,11 @@ impl PeerState {
         skips
     }
 
+    /// The next batch to send on the current connection, unless the peer has missed one.
+    pub(crate) fn next_batch(&self, batch_log: &BatchLog, is_in_my_group: bool) -> Option<u64> {
+        self.out.as_ref()?.next_batch(batch_log, self.audience(is_in_my_group))
+    }
+
     /// The number of the last atomic write that the peer was sent on the current connection.
     pub(crate) fn sent_commands(&mut self) -> Option<&mut u64> {
         self.out.as_mut().map(|out| &mut out.sent_commands)

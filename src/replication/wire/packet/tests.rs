@@ -365,7 +365,7 @@ fn unknown_and_damaged_packets_are_left_to_the_failure_detector() {
 #[test]
 fn only_single_server_packets_bypass_the_engine() {
     for (packet, _) in pinned() {
-        let frame = PeerFrame { kind: 1, payload: packet.to_frame().payload().clone() };
+        let frame = PeerFrame::new(1, packet.to_frame().payload().clone());
         let expected = matches!(packet, Packet::SingleServer(_)).then_some(packet);
         assert_eq!(Packet::single_server_in(&frame).map(Packet::SingleServer), expected);
         assert_eq!(Packet::single_server_in(&PeerFrame { kind: 2, ..frame.clone() }), None);
