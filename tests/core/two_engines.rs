@@ -265,6 +265,7 @@ fn a_peer_that_keeps_up_needs_no_round_for_a_batch_beyond_the_window() {
     (10_000..10_100).step_by(5).for_each(|ms| mesh.nodes[0].tick(ms));
     mesh.run(10_100..10_150);
     assert_eq!(mesh.nodes[1].value(b"views", 10_150), "1");
+    mesh.nodes[0].tick(10_150);
     assert_eq!(
         (status(&mesh.nodes[1]).sync_rounds, status(&mesh.nodes[0]).window_bytes),
         (rounds, 0)
