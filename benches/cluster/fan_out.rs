@@ -38,8 +38,7 @@ pub fn measure(extent: &Extent) -> io::Result<String> {
     }
     Ok(format!(
         "## Bytes per write and peer\n\nAll nodes of one group write to the same {COUNTERS} members or keys in turn, \
-         each every {PERIOD:?}. The bytes include heartbeats and reports. A counter is sent with a \
-         cell for each node that has written it. Medians of {} runs.\n\n{}",
+         each every {PERIOD:?}. The bytes include heartbeats and reports. Medians of {} runs.\n\n{}",
         extent.repeats,
         table(
             &["nodes", "SADDEX", "ZADD", "SET with EX", "INCR", "ONCE with INCR", "ONCE with SET"],
