@@ -7,6 +7,10 @@ use headcount_base::FIRST_GROUP;
 const NO_ADDRESS: &str = "argument must be host:port";
 /// Maximum length of a host name. DNS names are always shorter.
 const MAX_HOST_BYTES: usize = 255;
+/// Maximum length of what is shown of a zone.
+const MAX_ZONE_BYTES: usize = 255;
+/// Maximum length of the name of a region.
+const MAX_REGION_BYTES: usize = 64;
 
 /// Addresses that this node announces to other nodes and to clients.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -32,9 +36,27 @@ pub struct MemberSettings {
     /// `cluster-enabled`: whether clients are sent to the group that has their keys, as by a node
     /// of Redis Cluster.
     pub redirects: bool,
+    /// `availability-zone` as it was given. As in Valkey, it may be any string.
+    pub(crate) zone: Vec<u8>,
+    /// `cluster-region` as it was given.
+    pub(crate) region: String,
 }
 
 impl MemberSettings {
+    /// The zone that clients are shown, without control characters; empty if there is none.
+    pub fn zone(&self) -> String {
+        let start = self.zone.get(..MAX_ZONE_BYTES).unwrap_or(&self.zone);
+        String::from_utf8_lossy(start).replace(char::is_control, "_")
+    }
+
+    /// The region of this node; empty if it has none. In the name of a zone that serves as one,
+    /// `_` replaces what a region cannot contain.
+    pub fn region(&self) -> String {
+        let given = if self.region.is_empty() { &self.zone } else { self.region.as_bytes() };
+        let shown = |byte: &u8| if fits_region(*byte) { char::from(*byte) } else { '_' };
+        given.iter().take(MAX_REGION_BYTES).map(shown).collect()
+    }
+
     /// The server mode, as INFO and HELLO report it.
     pub fn mode(&self) -> &'static str {
         if self.redirects { "cluster" } else { "standalone" }
@@ -43,7 +65,8 @@ impl MemberSettings {
 
 impl Default for MemberSettings {
     fn default() -> MemberSettings {
-        MemberSettings { id: None, group: FIRST_GROUP.to_owned(), redirects: false }
+        let (zone, region) = Default::default();
+        MemberSettings { id: None, group: FIRST_GROUP.to_owned(), redirects: false, zone, region }
     }
 }
 
@@ -110,6 +133,23 @@ pub(super) fn set_group(config: &mut Config, value: &[u8]) -> Result<(), &'stati
     let name = std::str::from_utf8(value).ok().filter(is_name);
     let name = name.ok_or("argument must be 1 to 32 letters, digits, _ or -")?;
     config.cluster_member.group = name.to_owned();
+    Ok(())
+}
+
+pub(super) fn set_zone(config: &mut Config, value: &[u8]) -> Result<(), &'static str> {
+    config.cluster_member.zone = value.to_vec();
+    Ok(())
+}
+
+fn fits_region(byte: u8) -> bool {
+    byte.is_ascii_alphanumeric() || b"-_.".contains(&byte)
+}
+
+pub(super) fn set_region(config: &mut Config, value: &[u8]) -> Result<(), &'static str> {
+    let is_name = |name: &&str| name.len() <= MAX_REGION_BYTES && name.bytes().all(fits_region);
+    let name = std::str::from_utf8(value).ok().filter(is_name);
+    let name = name.ok_or("argument must be up to 64 letters, digits, _, - or dots")?;
+    config.cluster_member.region = name.to_owned();
     Ok(())
 }
 
@@ -218,6 +258,18 @@ mod tests {
     }
 
     #[test]
+    fn the_region_is_the_zone_unless_it_is_set() {
+        let place = |lines: &[&str]| {
+            let member = parse(lines).cluster_member;
+            [member.region(), member.zone()]
+        };
+        assert_eq!(place(&[]), ["", ""]);
+        assert_eq!(place(&["availability-zone eu-1a"]), ["eu-1a", "eu-1a"]);
+        assert_eq!(place(&["cluster-region eu", "availability-zone eu-1a"]), ["eu", "eu-1a"]);
+        assert_eq!(place(&["availability-zone a,b=\r\n"]), ["a_b___", "a,b=__"]);
+    }
+
+    #[test]
     fn a_line_with_an_invalid_address_changes_nothing() {
         let mut config = parse(&["cluster-peer a:1"]);
         let refused = config.apply("cluster-peer", &["c:1", "nowhere"]).expect_err("no port");
@@ -229,6 +281,7 @@ mod tests {
     fn errors_describe_the_expected_value() {
         for (name, given, reason) in [
             ("cluster-node-id", "0", "argument must be 1 to 8 hexadecimal digits, and not 0"),
+            ("cluster-region", "eu,us", "argument must be up to 64 letters, digits, _, - or dots"),
             ("cluster-announce", "n1", "argument must be host:port"),
             ("cluster-port", "65536", "argument must be between 0 and 65535 inclusive"),
         ] {

@@ -6,7 +6,7 @@ use headcount_base::{MonoMs, NodeId, Replica, UnixMs};
 use headcount_config::{AppendFsync, Config};
 use headcount_node::Cluster;
 use headcount_node::clock::wall_ms;
-use headcount_replication::{Now, ReplicationEngine, ReplicationSettings};
+use headcount_replication::{Now, Place, ReplicationEngine, ReplicationSettings};
 use std::num::NonZeroU32;
 
 /// Interval at which a busy node drains local writes into a batch.
@@ -38,6 +38,7 @@ pub fn make_cluster(config: &Config, has_files: bool) -> Result<Option<Cluster>,
     let mut engine = ReplicationEngine::new(settings, rand::random(), now);
     let clients = announce::for_clients(config, &engine.settings().address);
     engine.notices_mut().set_clients(clients);
+    engine.notices_mut().set_place(Place::of(config));
     if survives {
         engine.persistence().keep_journal();
     }

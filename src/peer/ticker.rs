@@ -9,7 +9,7 @@ use super::shared::{PeerContext, SECRET_CHANGED};
 use headcount_base::MonoMs;
 use headcount_config::Config;
 use headcount_node::CachedConfig;
-use headcount_replication::{Dial, PrimarySettings};
+use headcount_replication::{Dial, Place, PrimarySettings};
 use std::future::poll_fn;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -115,6 +115,7 @@ impl Ticker {
                 engine.configure(settings(config, NodeIdentity::of(engine.settings())));
                 let clients = announce::for_clients(config, &engine.settings().address);
                 engine.notices_mut().set_clients(clients);
+                engine.notices_mut().set_place(Place::of(config));
             });
             self.follow_needed_roles();
         }

@@ -3,7 +3,8 @@
 use super::Mutability::{AtRunTime, AtStart};
 use super::{Directive, DirectiveSection, INT_MAX, LONG_MAX, ValueKind, number, yes_no};
 use crate::cluster::{
-    CLUSTER_PEER, set_announce, set_announce_host, set_group, set_node_id, set_secret, show_node_id,
+    CLUSTER_PEER, set_announce, set_announce_host, set_group, set_node_id, set_region, set_secret,
+    set_zone, show_node_id,
 };
 use crate::number::Unit;
 use crate::primary::PRIMARY_PREFIX;
@@ -12,6 +13,13 @@ use crate::sentinel::MASTER_NAME;
 pub(crate) const CLUSTER: DirectiveSection = DirectiveSection {
     title: "Cluster",
     directives: &[
+        Directive::new(
+            "availability-zone",
+            AtRunTime,
+            ValueKind::Text { get: |config| config.cluster_member.zone.clone(), set: set_zone },
+            "Zone of this node, which INFO, HELLO and CLUSTER SLOTS show to clients that read from their own zone.
+It also serves as the node's region, unless cluster-region is set.",
+        ),
         Directive::new(
             "cluster-announce",
             AtStart,
@@ -124,6 +132,14 @@ earlier lines.",
             "TCP port for connections from other nodes; 0 to run without a cluster.
 The node listens on the addresses that `bind` has at startup. In protected mode, it refuses other
 machines unless cluster-secret is set. In Redis, 0 means port + 10000.",
+        ),
+        Directive::new(
+            "cluster-region",
+            AtRunTime,
+            ValueKind::Text { get: |config| config.cluster_member.region.clone().into(), set: set_region },
+            "Region of this node: up to 64 letters, digits, _, - and dots. If empty, it is the availability-zone.
+A node forwards commands to nodes of its own region, fetches its data there, and sends less to other
+regions. WAIT with REGIONS counts them. Either all nodes of a cluster should have a region, or none.",
         ),
         Directive::new(
             "cluster-secret",

@@ -53,7 +53,6 @@ pub(crate) const WITHOUT_EFFECT: DirectiveSection = DirectiveSection {
         hidden("array-sparse-kmin", "5"),
         inert("auto-aof-rewrite-min-size", "67108864"),
         inert("auto-aof-rewrite-percentage", "100"),
-        hidden("availability-zone", ""),
         hidden("backup-sealed-ttl", "0"),
         hidden("backupdirname", "backupdir"),
         at_start("bgsave-cpulist", "").aliases(&["bgsave_cpulist"]),

@@ -91,6 +91,11 @@ impl ClockOffset {
         Some(offset_ms.unsigned_abs().saturating_sub(round_trip_ms / 2))
     }
 
+    /// The shortest of the recent round trips, in milliseconds.
+    pub(crate) fn round_trip_ms(&self) -> Option<u64> {
+        self.best().map(|(round_trip_ms, _)| round_trip_ms)
+    }
+
     fn best(&self) -> Option<(u64, i64)> {
         self.samples.iter().min_by_key(|(round_trip_ms, _)| round_trip_ms).copied()
     }

@@ -18,7 +18,7 @@ use crate::compat;
 use crate::wire::message::{Ack, SyncRequest, SyncResponse, VersionReport};
 use crate::wire::{
     BootId, Candidacy, ClientAddress, DepartureReport, Greeting, HealthReport, Marks, Notice,
-    PeerRefusal, Service, VersionVector, ViewEntry, vector,
+    PeerRefusal, Place, Service, VersionVector, ViewEntry, vector,
 };
 use headcount_base::{MonoMs, NodeId, Replica};
 use headcount_store::Keyspace;
@@ -34,6 +34,8 @@ pub(crate) struct PeerState {
     address: String,
     /// Where clients reach the peer, by its latest notice.
     clients: ClientAddress,
+    /// The peer's labels, by the latest notice of any of its boots.
+    pub(crate) place: Place,
     /// Whether the peer serves clients; `None` until its current boot has sent a notice.
     service: Option<Service>,
     candidacy: Option<Candidacy>,
@@ -425,7 +427,7 @@ impl PeerState {
 
     pub(super) fn noticed(&mut self, notice: Notice) {
         (self.service, self.clients) = (Some(notice.service), notice.clients);
-        self.capabilities = notice.capabilities;
+        (self.capabilities, self.place) = (notice.capabilities, notice.place);
         self.note_candidacy(notice.candidacy);
     }
 

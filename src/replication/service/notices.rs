@@ -1,7 +1,7 @@
 //! Keeps the peers informed of whether this node serves clients, and where clients reach it.
 
 use crate::caller::Now;
-use crate::wire::{Candidacy, ClientAddress, EncodedFrame, Notice, Packet, Service};
+use crate::wire::{Candidacy, ClientAddress, EncodedFrame, Notice, Packet, Place, Service};
 use headcount_base::MonoMs;
 
 /// Nodes whose times of service differ by less than this, plus 1 % for drift, are equally old.
@@ -32,6 +32,12 @@ impl ServiceNotices {
     pub fn set_clients(&mut self, address: ClientAddress) {
         self.is_due |= self.notice.clients != address;
         self.notice.clients = address;
+    }
+
+    /// Records the region and the zone of this node.
+    pub fn set_place(&mut self, place: Place) {
+        self.is_due |= self.notice.place != place;
+        self.notice.place = place;
     }
 
     /// Records that the node is about to stop serving clients because it shuts down.

@@ -7,7 +7,7 @@ pub use groups::GroupStatus;
 
 use super::groups::SlotMap;
 use super::roster::Roster;
-use super::wire::{ClientAddress, Service};
+use super::wire::{ClientAddress, Place, Service};
 use headcount_base::decimal::Decimal;
 use headcount_base::{NodeId, UnixMs};
 use std::collections::BTreeMap;
@@ -57,6 +57,13 @@ pub struct PeerStatus {
     pub bytes_out: u64,
     /// Whether this node is pulling what differs from the peer.
     pub syncing: bool,
+    /// The peer's region and zone. They are empty until it has been connected since this node's
+    /// start.
+    pub place: Place,
+    /// The shortest of the recent round trips to the peer; `None` until one was measured.
+    pub round_trip_ms: Option<u64>,
+    /// The member through which this node reaches the peer; `None` unless it needs a tunnel.
+    pub relay: Option<NodeId>,
 }
 
 impl PeerStatus {
@@ -100,6 +107,8 @@ pub struct Status {
     pub node: NodeId,
     /// The group of this node.
     pub group: String,
+    /// The region and zone of this node.
+    pub place: Place,
     pub slot_map: SlotMap,
     /// What the moves of slots are waiting for; empty if none is in progress.
     pub moves_wait_for: Vec<String>,

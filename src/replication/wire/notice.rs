@@ -2,11 +2,12 @@
 //! know, because cluster clients ask any node for the addresses of all.
 //!
 //! A node sends its peers a notice whenever either fact changes, and as the first frame on each new
-//! connection. The notice also has the capabilities of the node.
+//! connection. The notice also has the capabilities of the node, and its region.
 
 use super::candidacy::Candidacy;
 use super::greeting::ClientAddress;
 use super::packet_body::{Fields, PacketBody, append};
+use super::place::Place;
 use crate::capabilities::{Capabilities, Capability};
 use crate::compat;
 use headcount_crdt::Kind;
@@ -35,6 +36,10 @@ pub struct Notice {
     pub(crate) clients: ClientAddress,
     pub(crate) capabilities: Capabilities,
     pub(crate) candidacy: Option<Candidacy>,
+    /// This and the next field follow the candidacy, unless the node has no labels.
+    pub(crate) place: Place,
+    /// Whether the node is loading, and pulls its data from another region.
+    pub(crate) fetches_from_afar: bool,
 }
 
 impl Default for Notice {
@@ -46,6 +51,8 @@ impl Default for Notice {
             clients: ClientAddress::default(),
             capabilities,
             candidacy: None,
+            place: Place::default(),
+            fetches_from_afar: false,
         }
     }
 }
@@ -58,11 +65,15 @@ fn announced(types: u8, mut next_flag: impl FnMut() -> bool) -> Capabilities {
 
 impl PacketBody<'_> for Notice {
     fn append_to(&self, packet: Vec<u8>) -> Vec<u8> {
-        let Notice { service, clients, capabilities, candidacy } = self;
+        let Notice { service, clients, capabilities, candidacy, place, fetches_from_afar } = self;
         let mut packet =
             append(packet, &(service, clients, clients.tls_port, capabilities.types()));
         packet.extend(Capability::FLAGS.iter().map(|flag| u8::from(capabilities.contains(*flag))));
-        candidacy.iter().fold(packet, |packet, it| append(packet, &(END_OF_FLAGS, it)))
+        match candidacy {
+            None => packet,
+            Some(it) if *place == Place::default() => append(packet, &(END_OF_FLAGS, it)),
+            Some(it) => append(packet, &(END_OF_FLAGS, it, place, fetches_from_afar)),
+        }
     }
 
     fn read_from(mut fields: Fields<'_>) -> Option<Notice> {
@@ -70,8 +81,10 @@ impl PacketBody<'_> for Notice {
         let clients = ClientAddress { tls_port: fields.take().unwrap_or(0), ..clients };
         let types = fields.take().unwrap_or(compat::UNANNOUNCED_TYPES);
         let rest = fields.0.splitn(2, |byte| *byte == END_OF_FLAGS).nth(1);
-        let candidacy = rest.and_then(|rest| Fields(rest).take());
+        let mut rest = Fields(rest.unwrap_or_default());
+        let candidacy = rest.take();
+        let (place, fetches_from_afar) = rest.take().unwrap_or_default();
         let capabilities = announced(types, || fields.take().unwrap_or(false));
-        Some(Notice { service, clients, capabilities, candidacy })
+        Some(Notice { service, clients, capabilities, candidacy, place, fetches_from_afar })
     }
 }

@@ -50,6 +50,7 @@ impl<'e> Inspection<'e> {
         Status {
             node,
             group: self.engine.settings().group.clone(),
+            place: notice.place.clone(),
             slot_map: self.engine.view.slot_map().clone(),
             moves_wait_for: self.engine.moves.waits_for(&self.engine.move_facts()),
             losses: self.engine.losses(),

@@ -68,6 +68,9 @@ impl PeerState {
             bytes_in: self.bytes_in,
             bytes_out: self.bytes_out,
             syncing: self.sync.is_pulling(),
+            place: self.place.clone(),
+            round_trip_ms: self.clock.offset.round_trip_ms(),
+            relay: None,
         }
     }
 }
