@@ -27,6 +27,9 @@ const ADDED: &[&str] = &[
     // These fields are from Redis 7.4.
     "pubsub_clients",
     "expired_subkeys",
+    // This field is from Valkey.
+    "availability_zone",
+    // These fields are Headcount's own.
     "headcount_durability",
     "headcount_last_backup_time",
     "headcount_last_backup_status",

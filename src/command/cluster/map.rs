@@ -47,7 +47,12 @@ fn slots(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
             call.reply.bulk(member.clients.host.as_bytes());
             call.reply.integer(member.clients.port_for(uses_tls).into());
             call.reply.bulk(long_id(member.node).as_bytes());
-            call.reply.array(0);
+            if member.zone.is_empty() {
+                call.reply.array(0);
+            } else {
+                call.reply.map(1);
+                write_zone(call, member);
+            }
         }
     }
     Ok(())
@@ -79,7 +84,7 @@ fn write_member(call: &mut Call<'_, '_>, member: &ClusterMember<'_>, role: &[u8]
     let id = long_id(member.node);
     let ports = [("port", member.clients.port), ("tls-port", member.clients.tls_port)];
     let ports: Vec<_> = ports.into_iter().filter(|(_, port)| *port != 0).collect();
-    call.reply.map(6 + ports.len());
+    call.reply.map(6 + ports.len() + usize::from(!member.zone.is_empty()));
     call.reply.bulk(b"id");
     call.reply.bulk(id.as_bytes());
     for (name, port) in ports {
@@ -100,4 +105,13 @@ fn write_member(call: &mut Call<'_, '_>, member: &ClusterMember<'_>, role: &[u8]
         MemberState::Loading => b"loading",
         MemberState::Failed => b"fail",
     });
+    if !member.zone.is_empty() {
+        write_zone(call, member);
+    }
+}
+
+/// Writes the entry of a map by which Valkey tells a node's zone.
+fn write_zone(call: &mut Call<'_, '_>, member: &ClusterMember<'_>) {
+    call.reply.bulk(b"availability-zone");
+    call.reply.bulk(member.zone.as_bytes());
 }

@@ -111,12 +111,13 @@ fn parse(args: Args<'_>) -> Result<HelloOptions<'_>, CommandError> {
 fn describe(call: &mut Call<'_, '_>) {
     let version = if call.session.protocol == Protocol::Resp3 { 3 } else { 2 };
     let mode = call.node.config().cluster_member.mode();
+    let zone = call.node.config().cluster_member.zone();
     let role = match ReportedRole::of(call.node, false) {
         ReportedRole::Master { .. } => "master",
         ReportedRole::Replica { .. } => "replica",
     };
     let reply = &mut call.reply;
-    reply.map(7);
+    reply.map(7 + usize::from(!zone.is_empty()));
     // Client libraries check these fields, so the server identifies itself as Redis.
     for (field, value) in [("server", "redis"), ("version", REDIS_VERSION)] {
         reply.bulk(field.as_bytes());
@@ -132,6 +133,10 @@ fn describe(call: &mut Call<'_, '_>) {
     }
     reply.bulk(b"modules");
     reply.array(0);
+    if !zone.is_empty() {
+        reply.bulk(b"availability_zone");
+        reply.bulk(zone.as_bytes());
+    }
 }
 
 #[cfg(test)]

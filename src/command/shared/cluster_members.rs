@@ -20,6 +20,8 @@ use headcount_replication::{ClientAddress, PeerStatus, RosterEntry, Service, Sta
 pub(crate) struct ClusterMember<'s> {
     pub(crate) node: NodeId,
     pub(crate) clients: &'s ClientAddress,
+    /// The node's `availability-zone`; empty if it has none.
+    pub(crate) zone: &'s str,
     pub(crate) state: MemberState,
 }
 
@@ -68,8 +70,12 @@ pub(crate) fn members<'s>(
     uses_tls: bool,
     group: &str,
 ) -> Vec<ClusterMember<'s>> {
-    let myself =
-        ClusterMember { node: status.node, clients: &status.clients, state: state(status.service) };
+    let myself = ClusterMember {
+        node: status.node,
+        clients: &status.clients,
+        zone: &status.place.zone,
+        state: state(status.service),
+    };
     let is_shown = |peer: &&PeerStatus| peer.group == group && peer.clients.port_for(uses_tls) != 0;
     let known = status.peers.iter().filter(is_shown).map(of_peer);
     let myself = (status.group == group).then_some(myself);
@@ -124,6 +130,7 @@ pub(crate) fn of_peer(peer: &PeerStatus) -> ClusterMember<'_> {
     ClusterMember {
         node: peer.node,
         clients: &peer.clients,
+        zone: &peer.place.zone,
         state: if peer.is_reached() { state(peer.service) } else { MemberState::Failed },
     }
 }

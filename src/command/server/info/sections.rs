@@ -37,6 +37,7 @@ pub(crate) fn server(node: &Node, report: &mut InfoReport) {
     report.field("executable", path_text(std::env::current_exe().ok()));
     report.field("config_file", path_text(node.config_file.clone()));
     report.field("io_threads_active", config.io_threads != 1);
+    report.field("availability_zone", config.cluster_member.zone());
     for (number, listener) in listeners(&config).into_iter().enumerate() {
         report.field(format!("listener{number}"), listener);
     }
