@@ -36,6 +36,7 @@ pub(crate) fn describe(node: &Node) -> Value {
         "version": env!("CARGO_PKG_VERSION"),
         "view_agreed": view_agreed,
         "group": status.group,
+        "region": status.place.region,
         "is_primary": node.cluster.is_none() || primary == Some(status.node),
         "primary": primary.map(|node| format!("{node:08x}")),
         "failovers": status.roster.failovers,

@@ -8,8 +8,18 @@ use headcount_command::server::info::{InfoReport, InfoValue};
 
 /// Writes the metrics. A server without a `cluster-port` has no samples of them.
 pub(crate) fn write(text: &mut Exposition, info: &InfoReport) {
+    write_region(text, info);
     write_peers(text, info);
     write_groups(text, info, &label(info.get("group")));
+}
+
+fn write_region(text: &mut Exposition, info: &InfoReport) {
+    let name = "headcount_node_region_info";
+    text.family(name, MetricKind::Gauge, "The region and the zone of this node.");
+    let [region, zone] = ["region", "availability_zone"].map(|field| label(info.get(field)));
+    if !region.is_empty() {
+        text.sample(name, &[("region", &region), ("zone", &zone)], 1.0);
+    }
 }
 
 fn write_peers(text: &mut Exposition, info: &InfoReport) {
@@ -19,6 +29,20 @@ fn write_peers(text: &mut Exposition, info: &InfoReport) {
     text.family(name, MetricKind::Gauge, "The group of the peer.");
     for (_, [node, address, group]) in &peers {
         text.sample(name, &[("peer", node), ("address", address), ("group", group)], 1.0);
+    }
+    let name = "headcount_peer_region_info";
+    text.family(name, MetricKind::Gauge, "The region of the peer.");
+    for (peer, [node, address, _]) in &peers {
+        let region = label(peer.part("region"));
+        if !region.is_empty() {
+            text.sample(name, &[("peer", node), ("address", address), ("region", &region)], 1.0);
+        }
+    }
+    let name = "headcount_peer_tunnelled";
+    text.family(name, MetricKind::Gauge, "1 if the peer is reached only through another node.");
+    for (peer, [node, address, _]) in &peers {
+        let has_relay = !label(peer.part("relay")).is_empty();
+        text.sample(name, &[("peer", node), ("address", address)], u8::from(has_relay).into());
     }
     for metric in PEER_METRICS {
         text.family(metric.name, metric.kind, metric.help);
@@ -118,6 +142,37 @@ mod tests {
         ] {
             assert!(samples.iter().any(|sample| sample == expected), "{expected}: {samples:#?}");
         }
+    }
+
+    #[test]
+    fn regions_and_tunnels_have_series_of_their_own() {
+        let peer = |node: &'static str, region: &'static str, relay: &'static str| {
+            InfoValue::Parts(vec![
+                ("node", node.into()),
+                ("addr", "a:1".into()),
+                ("region", region.into()),
+                ("round_trip_ms", 80.into()),
+                ("relay", relay.into()),
+            ])
+        };
+        let mut info = InfoReport::default();
+        info.field("availability_zone", "eu-1a");
+        info.field("region", "eu");
+        info.field("peer0", peer("02", "us", "03"));
+        info.field("peer1", peer("03", "", ""));
+        let mut samples = samples(&info);
+        samples.retain(|sample| !sample.starts_with("headcount_peer_info"));
+        assert_eq!(
+            samples,
+            [
+                r#"headcount_node_region_info{region="eu",zone="eu-1a"} 1"#,
+                r#"headcount_peer_region_info{peer="02",address="a:1",region="us"} 1"#,
+                r#"headcount_peer_tunnelled{peer="02",address="a:1"} 1"#,
+                r#"headcount_peer_tunnelled{peer="03",address="a:1"} 0"#,
+                r#"headcount_peer_round_trip_seconds{peer="02",address="a:1"} 0.08"#,
+                r#"headcount_peer_round_trip_seconds{peer="03",address="a:1"} 0.08"#,
+            ]
+        );
     }
 
     #[test]

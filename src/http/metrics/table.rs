@@ -176,6 +176,7 @@ pub(crate) const PEER_METRICS: &[Metric] = &[
     gauge("unconfirmed_deltas", "headcount_peer_unconfirmed_keys", "Changed keys in batches that the peer has not confirmed."),
     gauge("last_contact_ms", "headcount_peer_last_contact_seconds", "Time since the peer was last heard from.").milliseconds(),
     gauge("clock_offset_ms", "headcount_peer_clock_offset_seconds", "The peer's clock minus that of this node.").milliseconds(),
+    gauge("round_trip_ms", "headcount_peer_round_trip_seconds", "The shortest of the recent round trips to the peer.").milliseconds(),
     counter("bytes_in", "headcount_peer_input_bytes_total", "Bytes received from the peer."),
     counter("bytes_out", "headcount_peer_output_bytes_total", "Bytes sent to the peer."),
 ];

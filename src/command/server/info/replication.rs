@@ -101,6 +101,7 @@ fn write(status: &Status, clock_warning_ms: u64, report: &mut InfoReport) {
     report.field("node_epoch", format!("{:08x}", status.epoch));
     report.field("node_incarnation", format!("{:016x}", status.incarnation));
     report.field("node_address", status.address.clone());
+    report.field("region", status.place.region.clone());
     report.field("peers", status.peers.len());
     for (number, peer) in status.peers.iter().enumerate() {
         report.field(format!("peer{number}"), peer_value(peer));
@@ -171,6 +172,9 @@ pub fn peer_value(peer: &PeerStatus) -> InfoValue {
         ("syncing", peer.syncing.into()),
         ("group", peer.group.clone().into()),
         ("data_age_ms", peer.data_age_ms.into()),
+        ("region", peer.place.region.clone().into()),
+        ("round_trip_ms", peer.round_trip_ms.map_or(InfoValue::Missing("unknown"), Into::into)),
+        ("relay", peer.relay.map(|node| format!("{node:08x}")).unwrap_or_default().into()),
     ])
 }
 
@@ -198,7 +202,7 @@ fn link(peer: &PeerStatus) -> InfoValue {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use headcount_replication::{ClientAddress, Service};
+    use headcount_replication::{ClientAddress, Place, Service};
 
     fn peer(node: u32) -> PeerStatus {
         PeerStatus {
@@ -233,8 +237,12 @@ mod tests {
             peer_value(&peer(0xb)).to_string(),
             "node=0000000b,addr=b:7000,health=alive,link=up,last_contact_ms=12,\
              unconfirmed_batches=1,unconfirmed_deltas=20,lag_ms=3,clock_offset_ms=-501,bytes_in=4,\
-             bytes_out=5,syncing=1,group=main,data_age_ms=6"
+             bytes_out=5,syncing=1,group=main,data_age_ms=6,region=,round_trip_ms=unknown,relay="
         );
+        let place = Place { region: "eu".to_owned(), zone: "eu-1a".to_owned() };
+        let relay = Some(NodeId::new(0xc));
+        let far = peer_value(&PeerStatus { place, round_trip_ms: Some(80), relay, ..peer(1) });
+        assert!(far.to_string().ends_with(",region=eu,round_trip_ms=80,relay=0000000c"), "{far}");
         let met = PeerStatus {
             health: Health::Suspect,
             in_age_ms: None,
