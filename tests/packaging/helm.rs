@@ -57,6 +57,8 @@ impl Objects {
                 None if source["fieldRef"]["fieldPath"] == "metadata.namespace" => {
                     Some(NAMESPACE.to_owned())
                 }
+                // The other fields are labels of a machine's topology, which these pods lack.
+                None if source["fieldRef"].is_object() => Some(String::new()),
                 None if source["secretKeyRef"].is_object() => {
                     self.value_in("Secret", "stringData", &source["secretKeyRef"])
                 }

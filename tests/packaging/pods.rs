@@ -1,6 +1,6 @@
 //! The settings of the chart's pods: memory, announced names, placement and security.
 
-use crate::helm::{container_of, items, name_of, selects, string};
+use crate::helm::{Objects, container_of, items, name_of, selects, string};
 use crate::values::{config_of, rendered, value};
 use headcount_needs::needs;
 use serde_json::{Value, json};
@@ -107,6 +107,46 @@ fn nodes_and_jobs_get_only_their_own_additions() {
     assert_eq!(names(&job["volumes"]), ["scratch"]);
     assert_eq!(names(&job["containers"][0]["env"])[3..], ["TZ"]);
     assert!(job["initContainers"].is_null() && job["affinity"]["podAntiAffinity"].is_null());
+}
+
+#[needs("helm")]
+#[test]
+fn each_group_is_spread_over_zones_unless_it_has_constraints() {
+    let spread = |objects: &Objects, kind, name| {
+        let pod = &objects.find(kind, name).expect(name)["spec"]["template"]["spec"];
+        pod["topologySpreadConstraints"].clone()
+    };
+    let rule = |group: &str, key: &str| {
+        let labels = json!({ "app.kubernetes.io/instance": "hc", "headcount/group": group });
+        json!([{ "maxSkew": 1, "topologyKey": key, "whenUnsatisfiable": "ScheduleAnyway",
+            "labelSelector": { "matchLabels": labels } }])
+    };
+    let values = "groups: { b: { replicas: 2 }, c: { replicas: 2, topologySpreadConstraints: \
+        [{ maxSkew: 1, topologyKey: rack, whenUnsatisfiable: ScheduleAnyway }] } }";
+    let objects = rendered(values).expect("a chart");
+    let zone = "topology.kubernetes.io/zone";
+    assert_eq!(spread(&objects, "StatefulSet", "hc"), rule("main", zone));
+    assert_eq!(spread(&objects, "StatefulSet", "hc-b"), rule("b", zone));
+    assert_eq!(spread(&objects, "StatefulSet", "hc-c"), rule("c", "rack"));
+    assert!(spread(&objects, "Job", "hc-prepare").is_null());
+    let objects = rendered("zoneSpread: none").expect("a chart");
+    assert!(spread(&objects, "StatefulSet", "hc").is_null());
+}
+
+#[needs("helm")]
+#[test]
+fn the_zone_is_the_label_of_the_pod_unless_it_is_configured() {
+    let zone = |objects: &Objects| value(&config_of(objects, "hc"), "availability-zone");
+    let mut objects = rendered("{}").expect("a chart");
+    assert_eq!(zone(&objects), "", "the pod has no label");
+    let label = json!({ "fieldPath": "metadata.labels['topology.kubernetes.io/zone']" });
+    let path = "/spec/template/spec/containers/0/env";
+    let lists = objects.0.iter_mut().filter_map(|object| object.pointer_mut(path)?.as_array_mut());
+    for variable in lists.flatten().filter(|it| it["valueFrom"]["fieldRef"] == label) {
+        variable["value"] = "eu-1a".into();
+    }
+    assert_eq!(zone(&objects), "eu-1a");
+    assert_eq!(zone(&rendered("config: { availability-zone: b }").expect("a chart")), "b");
 }
 
 #[needs("helm")]

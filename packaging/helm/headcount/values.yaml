@@ -47,6 +47,8 @@ tls:
 antiAffinity: preferred
 # The label that tells these machines apart, such as topology.kubernetes.io/zone.
 topologyKey: kubernetes.io/hostname
+# Whether the nodes of a group are spread over zones: "preferred" or "none". `topologySpreadConstraints` replace this rule.
+zoneSpread: preferred
 # Seconds after which a job gives up waiting for nodes, when groups or replicas change.
 scaleTimeout: 3600
 # Whether Prometheus finds the nodes by annotations. They carry no login, so everybody in the Kubernetes cluster can read the metrics.
@@ -109,7 +111,7 @@ securityContext: {}
 # Leaves the three ids out of the default, as OpenShift requires.
 platformAssignsUser: false
 
-# These apply to nodes only. Strings in `config` can refer to the variables as $(NAME).
+# These apply to nodes only. Strings in `config` can refer to the variables as $(NAME), and to $(TOPOLOGY_REGION).
 extraEnv: []
 extraEnvFrom: []
 extraVolumes: []

@@ -58,6 +58,16 @@ securityContext: {{ include "headcount.overlay" (list $security .securityContext
 {{- toJson $affinity }}
 {{- end }}
 
+{{- /*
+Returns `topologySpreadConstraints` as JSON, or else the rule of `zoneSpread`. The two are not combined: the scheduler
+ignores all preferred constraints on a machine that lacks the label of one, and refuses two of them for one label.
+*/}}
+{{- define "headcount.nodesSpread" -}}
+{{- $zones := dict "maxSkew" 1 "topologyKey" "topology.kubernetes.io/zone" "whenUnsatisfiable" "ScheduleAnyway" }}
+{{- $default := ternary list (list $zones) (eq (.zoneSpread | default "preferred") "none") }}
+{{- .topologySpreadConstraints | default $default | toJson }}
+{{- end }}
+
 {{- /* Returns a probe. It takes a list of the chart's probe and the changes to it, which may name another handler. */}}
 {{- define "headcount.probe" -}}
 {{- $changes := last . | default dict }}

@@ -28,6 +28,7 @@
 {{- $pod := include "headcount.overlay" (list $.Values $group $own (dict "labels" $labels)) | fromJson }}
 {{- $_ := set $pod "resources" (include "headcount.resources" $pod.resources | fromJson) }}
 {{- $_ := set $pod "affinity" (include "headcount.nodesAffinity" $pod | fromJson) }}
+{{- $_ := set $pod "topologySpreadConstraints" (include "headcount.nodesSpread" $pod | fromJsonArray) }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -66,6 +67,11 @@ spec:
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             - name: POD_NAMESPACE
               valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
+            # From version 1.35 on, Kubernetes copies these labels from a pod's machine. A label that is missing is empty.
+            - name: TOPOLOGY_ZONE
+              valueFrom: { fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" } }
+            - name: TOPOLOGY_REGION
+              valueFrom: { fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/region']" } }
             {{- range $pod.extraEnv }}
             - {{ toJson . }}
             {{- end }}
@@ -80,6 +86,9 @@ spec:
             - {{ $cluster }}-nodes:7379
             - --cluster-announce
             - $(POD_NAME).{{ $cluster }}-nodes:7379
+            # Earlier images accept this directive, but would not start with cluster-region.
+            - --availability-zone
+            - $(TOPOLOGY_ZONE)
             {{- with $announcedHost }}
             - --cluster-announce-ip
             - {{ . }}
