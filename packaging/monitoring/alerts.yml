@@ -361,6 +361,7 @@ groups:
             topk by (job, namespace, app_kubernetes_io_instance, kind) (1,
               headcount:problem{kind=~"conflicts|primary-conflicts|events-unread|events-wait|recording-full|garbage-held"}
                 or headcount:problem{kind=~"tokens-full|tokens-nearly-full"}
+                or headcount:problem{kind=~"group-in-one-region|link-tunnelled|majority-in-one-region|region-missing"}
                 or headcount:problem{kind=~"peer-refused|prefix-doubtful|settings-differ|users-differ|voters-differ|voters-missing"}
             )
           )

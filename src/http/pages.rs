@@ -21,6 +21,7 @@ const DASHBOARD_FILES: &[(&str, &str, &str)] = &[
     ("figures.js", SCRIPT, include_str!("dashboard/figures.js")),
     ("chart.js", SCRIPT, include_str!("dashboard/chart.js")),
     ("nodes.js", SCRIPT, include_str!("dashboard/nodes.js")),
+    ("regions.js", SCRIPT, include_str!("dashboard/regions.js")),
     ("tables.js", SCRIPT, include_str!("dashboard/tables.js")),
     ("live.js", SCRIPT, include_str!("dashboard/live.js")),
     ("recorded.js", SCRIPT, include_str!("dashboard/recorded.js")),

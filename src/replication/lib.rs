@@ -66,8 +66,8 @@ pub use synced::{Lack, MissingNode, SyncedCall, SyncedCalls};
 pub use wire::{
     BootId, CatchUp, ClientAddress, EncodedFrame, FrameError, FrameReader, FrameWriter, Greeting,
     HEADER_BYTES, HealthReport, KeyCounts, KnownBatchLog, MovingKeys, NodeStatistics, Payload,
-    PayloadError, PayloadOrigin, PeerFrame, PeerRefusal, Place, Post, Remedy, RemovalNotice,
-    Resume, Service, WorstProblem,
+    PayloadError, PayloadOrigin, PeerFrame, PeerRefusal, Place, Post, RegionStatistics, Remedy,
+    RemovalNotice, Resume, Service, WorstProblem,
 };
 pub use wire::{
     Contact, Packet, QuorumMessage, SingleServerMessage, SingleServerPacket, batch, handshake,

@@ -50,6 +50,7 @@ mod peer_port;
 mod rebalance;
 mod recording;
 mod recovery;
+mod region_status;
 mod removals;
 mod roles;
 mod secret;

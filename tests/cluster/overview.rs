@@ -46,7 +46,7 @@ fn problem<'v>(overview: &'v Value, kind: &str) -> Option<&'v Value> {
 }
 
 /// Waits until a node reports a problem whose title, effect or advice contains a text.
-fn await_problem(cluster: &Cluster, node: usize, kind: &str, text: &str) -> Value {
+pub fn await_problem(cluster: &Cluster, node: usize, kind: &str, text: &str) -> Value {
     await_overview(cluster, node, &format!("{kind} is reported with {text}"), |overview| {
         problem(overview, kind).is_some_and(|problem| problem.to_string().contains(text))
     })

@@ -5,6 +5,7 @@ import { ago, clock, followClock, now } from './format.js';
 import { lastSample, showStatistics } from './figures.js';
 import { openFirstKey, pause, resume } from './live.js';
 import { showNodes } from './nodes.js';
+import { showRegions } from './regions.js';
 import { explain, isSignedIn, load, signIn, signOut } from './server.js';
 import { loadKeys, loadSlow, showErrors } from './tables.js';
 import { showVerdict } from './verdict.js';
@@ -29,6 +30,7 @@ function showOverview(overview) {
   show(true);
   showVerdict(overview);
   showNodes(overview);
+  showRegions(overview.cluster);
   showStatistics(overview);
   showErrors(overview.errors);
   resume();

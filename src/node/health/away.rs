@@ -80,6 +80,13 @@ fn absence(facts: &Facts, peer: &PeerStatus) -> Option<Absence> {
     })
 }
 
+/// Returns the shell command that tries to connect to an address.
+pub(crate) fn probe_command(address: &str) -> String {
+    let (host, port) = address.rsplit_once(':').unwrap_or((address, ""));
+    // Without a limit, nc waits for minutes if packets are lost.
+    format!("nc -zvw3 {} {port}", host.trim_matches(['[', ']']))
+}
+
 /// The members that are away for one reason. The list is never empty.
 struct Absent<'a> {
     peers: Vec<&'a PeerStatus>,
@@ -119,11 +126,9 @@ impl Absent<'_> {
                 .docs("operate/nodes.md#how-nodes-find-each-other");
         }
         let address = self.peers.first().map_or("", |peer| &peer.address);
-        let (host, port) = address.rsplit_once(':').unwrap_or((address, ""));
-        // Without a limit, nc waits for minutes if packets are lost.
         problem
             .advice(advice)
-            .command(format!("nc -zvw3 {} {port}", host.trim_matches(['[', ']'])))
+            .command(probe_command(address))
             .docs("concepts/failures.md#nodes-that-stop-or-fail")
     }
 }

@@ -7,8 +7,8 @@ use super::problem::{Problems, Severity};
 use super::rises::{Event, Rises, Series};
 use super::users::DigestCache;
 use super::{
-    Problem, away, conflicts, disk, garbage, groups, key_counts, memory, peers, recording, service,
-    settings, tokens,
+    Problem, away, conflicts, disk, garbage, groups, key_counts, memory, peers, placement,
+    recording, service, settings, tokens, tunnels,
 };
 use crate::Node;
 use headcount_acl::Catalog;
@@ -161,7 +161,7 @@ impl BoardState {
             &[peers::CHECKS, groups::OUTAGES, away::CHECKS, groups::CHECKS, garbage::CHECKS]
                 .concat(),
         ));
-        problems.extend(find(settings::CHECKS));
+        problems.extend(find(&[tunnels::CHECKS, settings::CHECKS, placement::CHECKS].concat()));
         self.since_ms.retain(|kind, _| problems.iter().any(|problem| problem.kind == *kind));
         for problem in &mut problems {
             let noticed_ms = problem.since_ms.min(facts.now_ms);
@@ -185,9 +185,11 @@ impl BoardState {
             report.details.iter_mut().for_each(|details| details.remedy = Some(remedy.clone()));
         }
         let (last, last_ms) = &self.reported;
-        // The memory of an idle node changes all the time, by a few bytes.
-        let has_changed =
-            *last != HealthReport { memory_bytes: last.memory_bytes, ..report.clone() };
+        // The memory of an idle node changes all the time, by a few bytes. So does its traffic,
+        // which these reports are a part of.
+        let (memory_bytes, regions) = (last.memory_bytes, last.regions.clone());
+        let has_changed = *last != HealthReport { memory_bytes, regions, ..report.clone() }
+            || !last.regions.keys().eq(report.regions.keys());
         let mut ages_ms = status.peers.iter().filter_map(|peer| peer.out_age_ms);
         let must_send = has_changed
             || facts.now_ms.abs_diff(*last_ms) >= REPORTED_EVERY_MS
@@ -204,6 +206,7 @@ mod tests {
     use super::*;
     use headcount_base::NodeId;
     use headcount_config::Config;
+    use headcount_replication::RegionStatistics;
 
     fn kinds(state: &BoardState) -> Vec<(&str, u64)> {
         state.problems.list.iter().map(|problem| (&*problem.kind, problem.since_ms.get())).collect()
@@ -217,9 +220,11 @@ mod tests {
             peer.out_age_ms = Some(connected_ms);
             let mut facts =
                 Facts { now_ms: UnixMs::from_seconds(now_s), ..peers::tests::facts(vec![peer]) };
+            let link = RegionStatistics { bytes_per_second: now_s, ..RegionStatistics::default() };
+            let regions = [("us".to_owned(), link)].into();
             facts.reports.insert(
                 NodeId::new(0),
-                HealthReport { memory_bytes, clients, ..HealthReport::default() },
+                HealthReport { memory_bytes, clients, regions, ..HealthReport::default() },
             );
             state.next_report(&facts).is_some()
         };

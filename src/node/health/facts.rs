@@ -4,6 +4,7 @@ use super::away::is_away;
 use super::moves::{Move, Stall};
 use super::rises::Event;
 use super::settings::changed_directives;
+use super::traffic::Traffic;
 use crate::TokenStatistics;
 use crate::clock::wall_ms;
 use crate::{ConsensusStats, Node, ScriptKind};
@@ -18,7 +19,7 @@ use headcount_system as system;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// Minimum lag that a node reports to its peers. A smaller lag is normal, and changes all the time.
 const REPORTED_LAG_MS: u64 = 300;
@@ -38,6 +39,7 @@ pub(crate) struct Measured {
     reports: BTreeMap<NodeId, HealthReport>,
     /// The last details of each member, however old.
     details: BTreeMap<NodeId, NodeStatistics>,
+    traffic: Traffic,
 }
 
 impl Measured {
@@ -51,6 +53,9 @@ impl Measured {
         if let Some(keys) = keys {
             self.keys = keys;
         }
+        if let Some(status) = status {
+            self.traffic.note(status, Instant::now());
+        }
         let Some((status, reports)) = status.zip(reports) else { return };
         let details = status.peers.iter().filter_map(|peer| {
             let details = match reports.get(&peer.node) {
@@ -61,6 +66,24 @@ impl Measured {
         });
         self.details = details.collect();
         self.reports = reports;
+    }
+}
+
+/// This node or a peer.
+#[derive(Clone, Copy)]
+pub(crate) struct Member<'f> {
+    pub(crate) node: NodeId,
+    pub(crate) group: &'f str,
+    pub(crate) address: &'f str,
+    /// The member's region; empty if it has none, or if that is not known yet.
+    pub(crate) region: &'f str,
+    pub(crate) is_away: bool,
+}
+
+impl Member<'_> {
+    /// The member's address and id, by which problems name it.
+    pub(crate) fn name(&self) -> String {
+        format!("{} ({:08x})", self.address, self.node)
     }
 }
 
@@ -200,6 +223,28 @@ impl Facts {
         reported.copied().chain(own).chain(lacked).max().unwrap_or(0)
     }
 
+    /// The health reports of this node and of the peers that answer.
+    pub(crate) fn current_reports(&self) -> impl Iterator<Item = (Member<'_>, &HealthReport)> {
+        let answering = self.members().filter(|member| !member.is_away);
+        answering.filter_map(|member| Some((member, self.reports.get(&member.node)?)))
+    }
+
+    /// This node and then its peers; none without a `cluster-port`.
+    pub(crate) fn members(&self) -> impl Iterator<Item = Member<'_>> {
+        self.cluster.iter().flat_map(|status| {
+            let Status { node, group, address, place, .. } = status;
+            let own = Member { node: *node, group, address, region: &place.region, is_away: false };
+            let peers = status.peers.iter().map(|peer| Member {
+                node: peer.node,
+                group: &peer.group,
+                address: &peer.address,
+                region: &peer.place.region,
+                is_away: is_away(peer),
+            });
+            std::iter::once(own).chain(peers)
+        })
+    }
+
     /// The policy by which keys are evicted. Cluster nodes evict nothing.
     pub(crate) fn policy(&self) -> MaxmemoryPolicy {
         match self.config.cluster_port {
@@ -252,8 +297,8 @@ impl Facts {
 
 /// The statistics that this node reports to its peers.
 fn own_report(node: &Node, cluster: Option<&Status>, measured: &Measured) -> HealthReport {
-    let peers = cluster.iter().flat_map(|status| &status.peers);
-    let late = peers.filter(|peer| !is_away(peer) && peer.lag_ms >= REPORTED_LAG_MS);
+    let answering = || cluster.iter().flat_map(|it| &it.peers).filter(|peer| !is_away(peer));
+    let late = answering().filter(|peer| peer.lag_ms >= REPORTED_LAG_MS);
     let details = NodeStatistics {
         version: env!("CARGO_PKG_VERSION").to_owned(),
         keys: measured.keys.clone(),
@@ -271,6 +316,8 @@ fn own_report(node: &Node, cluster: Option<&Status>, measured: &Measured) -> Hea
         problem: None,
         data_age_ms: cluster.map(|status| noticeable(status.data_age_ms)),
         catch_up: node.catch_up(),
+        regions: cluster.map(|status| measured.traffic.by_region(status)).unwrap_or_default(),
+        relays: answering().filter_map(|peer| Some((peer.node, peer.relay?))).collect(),
         details: Some(details),
         settings: Some(SharedSettings {
             primary_prefixes: config.one_address.primary_prefixes.to_vec(),

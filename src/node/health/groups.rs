@@ -15,7 +15,7 @@ pub(crate) const OUTAGES: &[Check] = &[data_lost, group_down];
 pub(crate) const CHECKS: &[Check] = &[single_copy, only_node, stalled_move];
 
 /// Formats the names of groups, as in `group 'a'` or `the groups 'a', 'b'`.
-fn named(groups: &[GroupStatus<'_>]) -> String {
+pub(super) fn named(groups: &[GroupStatus<'_>]) -> String {
     let names: Vec<String> = groups.iter().map(|group| format!("'{}'", group.name)).collect();
     format!("{} {}", if names.len() == 1 { "group" } else { "the groups" }, names.join(", "))
 }

@@ -6,9 +6,11 @@ use super::away::state_of;
 use super::facts::Facts;
 use super::moves::Move;
 use super::problem::{Problems, Verdict};
+use super::regions::{RegionLink, RegionOverview};
+use super::tunnels::Tunnel;
 use crate::reported_primary;
 use headcount_base::{FIRST_GROUP, KEY_SLOTS, NodeId, UnixMs};
-use headcount_replication::{ClientAddress, PeerStatus, Status};
+use headcount_replication::{ClientAddress, PeerStatus, Place, Status};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -28,6 +30,13 @@ pub struct Overview {
     /// The prefixes of the queried node, by their directives.
     #[serde(default)]
     pub prefixes: BTreeMap<String, Vec<String>>,
+    /// The regions, by name. JSON leaves out this list and the next two if they are empty.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub regions: Vec<RegionOverview>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub region_links: Vec<RegionLink>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub tunnels: Vec<Tunnel>,
 }
 
 /// The sums over the groups and nodes whose statistics are known.
@@ -87,6 +96,11 @@ pub struct NodeOverview {
     /// The id in eight hexadecimal digits; `None` without a `cluster-port`.
     pub id: Option<String>,
     pub group: String,
+    /// The node's labels. JSON leaves out those that it lacks, or that are not known yet.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub region: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub zone: Option<String>,
     /// Whether this is the queried node.
     pub is_self: bool,
     /// Whether the node is the primary of its group, if a directive gives that a role.
@@ -156,7 +170,11 @@ impl Overview {
             (groups.iter().position(|group| group.name == node.group), length, address)
         });
         let totals = ClusterTotals::of(&groups, &nodes);
+        let regions = RegionOverview::all(&nodes);
         Overview {
+            region_links: RegionLink::all(facts, &regions),
+            regions,
+            tunnels: Tunnel::all(facts),
             problems,
             time_ms: facts.now_ms,
             totals,
@@ -191,6 +209,7 @@ fn reported(
     node: NodeId,
     state: NodeState,
     clients: &ClientAddress,
+    place: &Place,
 ) -> NodeOverview {
     let answers = matches!(state, NodeState::Up | NodeState::Loading);
     let (report, details) =
@@ -201,7 +220,10 @@ fn reported(
         host if host.contains(':') => Some(format!("[{host}]:{port}")),
         host => Some(format!("{host}:{port}")),
     };
+    let label = |text: &String| Some(text.clone()).filter(|text| !text.is_empty());
     NodeOverview {
+        region: label(&place.region),
+        zone: label(&place.zone),
         id: facts.cluster.is_some().then(|| format!("{node:08x}")),
         group: FIRST_GROUP.to_owned(),
         address: address(clients.port),
@@ -224,10 +246,16 @@ fn reported(
 
 fn of_self(facts: &Facts) -> NodeOverview {
     let state = if facts.is_loading { NodeState::Loading } else { NodeState::Up };
-    let Some(Status { node, group, address, clients, .. }) = &facts.cluster else {
+    let Some(Status { node, group, address, clients, place, .. }) = &facts.cluster else {
         return NodeOverview {
             is_self: true,
-            ..reported(facts, NodeId::default(), state, &ClientAddress::default())
+            ..reported(
+                facts,
+                NodeId::default(),
+                state,
+                &ClientAddress::default(),
+                &Place::default(),
+            )
         };
     };
     NodeOverview {
@@ -236,7 +264,7 @@ fn of_self(facts: &Facts) -> NodeOverview {
         is_primary: is_primary(facts, *node, group),
         cluster_address: Some(address.clone()),
         lag_ms: Some(facts.lag_ms(*node)),
-        ..reported(facts, *node, state, clients)
+        ..reported(facts, *node, state, clients, place)
     }
 }
 
@@ -250,7 +278,7 @@ fn of_peer(facts: &Facts, peer: &PeerStatus) -> NodeOverview {
         last_contact_ms: peer.last_contact_ms,
         lag_ms: is_connected.then(|| facts.lag_ms(peer.node)),
         clock_offset_ms: peer.clock_offset_ms,
-        ..reported(facts, peer.node, state, &peer.clients)
+        ..reported(facts, peer.node, state, &peer.clients, &peer.place)
     }
 }
 

@@ -12,6 +12,7 @@ pub const PROBLEM_KINDS: &[&str] = &[
     "clients-refused", "clocks-differ", "conflicts", "data-lost", "data-partial",
     "disk-nearly-full", "disk-slow", "disk-stuck", "events-unread", "events-wait", "evicting",
     "forgotten", "garbage-held", "group-down", "link-down", "link-one-way", "loading", "log-fails",
+    "group-in-one-region", "link-tunnelled", "majority-in-one-region", "region-missing",
     "machine-full", "memory-full", "memory-nearly-full", "memory-only", "move-stalled", "no-quorum",
     "only-node", "peer-away", "peer-lags", "peer-loading", "peer-refused", "peer-replaced",
     "peer-silent", "peer-stopped", "peer-troubled", "prefix-doubtful", "primary-conflicts",

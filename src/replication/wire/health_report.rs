@@ -33,6 +33,36 @@ pub struct HealthReport {
     /// How far the node has come, if it is loading. This follows the age.
     #[serde(skip)]
     pub catch_up: Option<CatchUp>,
+    /// The node's connections to each other region. They follow `catch_up`. The packet ends before
+    /// them if there are neither regions nor relays.
+    #[serde(skip)]
+    pub regions: BTreeMap<String, RegionStatistics>,
+    /// For each peer that the node reaches only through a tunnel, the member that relays it.
+    #[serde(skip)]
+    pub relays: BTreeMap<NodeId, NodeId>,
+}
+
+/// The statistics of a node's connections to the nodes of another region.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RegionStatistics {
+    /// The shortest round trip; `None` until one was measured.
+    pub round_trip_ms: Option<u64>,
+    /// The age of the oldest write that a node there has not confirmed.
+    pub lag_ms: u64,
+    /// What is sent there.
+    pub bytes_per_second: u64,
+}
+
+impl RegionStatistics {
+    /// The statistics of both sets of connections together.
+    #[must_use]
+    pub fn combined(self, other: RegionStatistics) -> RegionStatistics {
+        RegionStatistics {
+            round_trip_ms: self.round_trip_ms.into_iter().chain(other.round_trip_ms).min(),
+            lag_ms: self.lag_ms.max(other.lag_ms),
+            bytes_per_second: self.bytes_per_second.saturating_add(other.bytes_per_second),
+        }
+    }
 }
 
 /// How far a node has come that catches up before it serves clients.
@@ -109,7 +139,11 @@ pub struct WorstProblem {
 impl PacketBody<'_> for Box<HealthReport> {
     fn append_to(&self, packet: Vec<u8>) -> Vec<u8> {
         let packet = append(packet, &(self, &self.details, &self.settings, self.is_recorder));
-        append(packet, &(self.data_age_ms, self.catch_up))
+        let packet = append(packet, &(self.data_age_ms, self.catch_up));
+        if self.regions.is_empty() && self.relays.is_empty() {
+            return packet;
+        }
+        append(packet, &(&self.regions, &self.relays))
     }
 
     fn read_from(mut fields: Fields<'_>) -> Option<Box<HealthReport>> {
@@ -118,6 +152,7 @@ impl PacketBody<'_> for Box<HealthReport> {
         report.settings = fields.take().unwrap_or_default();
         report.is_recorder = fields.take().unwrap_or_default();
         (report.data_age_ms, report.catch_up) = fields.take().unwrap_or_default();
+        (report.regions, report.relays) = fields.take().unwrap_or_default();
         Some(report)
     }
 }

@@ -36,7 +36,8 @@ pub use frame::{EncodedFrame, FrameError, FrameReader, HEADER_BYTES, PeerFrame};
 pub(crate) use greeting::{Awaiting, Away};
 pub use greeting::{ClientAddress, Greeting, KnownBatchLog, PeerRefusal, RemovalNotice, Resume};
 pub use health_report::{
-    CatchUp, HealthReport, KeyCounts, MovingKeys, NodeStatistics, Remedy, WorstProblem,
+    CatchUp, HealthReport, KeyCounts, MovingKeys, NodeStatistics, RegionStatistics, Remedy,
+    WorstProblem,
 };
 pub(crate) use histories::{Histories, ReportFrames};
 pub(crate) use marks::{MARKED_MAX, Marked, Marks, OF_ANSWER};

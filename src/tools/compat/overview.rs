@@ -87,6 +87,9 @@ pub(crate) fn parse(info: &str, cluster_nodes: &str) -> Overview {
         nodes,
         moves: Vec::new(),
         prefixes: Default::default(),
+        regions: Vec::new(),
+        region_links: Vec::new(),
+        tunnels: Vec::new(),
     }
 }
 

@@ -168,4 +168,26 @@ group b               down            384      ?                                
         assert!(screen.starts_with("WARNING   The node that was asked runs an"), "{screen}");
         assert!(screen.contains(expected), "{screen}");
     }
+
+    #[test]
+    fn regions_and_tunnels_follow_the_nodes() {
+        let mut overview = json!(parse("node_id:00000001\r\n", ""));
+        overview["region_links"] = json!([
+            { "from": "eu", "to": "us", "round_trip_ms": 80, "lag_ms": 130, "bytes_per_second": 1536 },
+            { "from": "us", "to": "eu" },
+        ]);
+        overview["tunnels"] =
+            json!([{ "from": "00000001", "to": "00000002", "relay": "00000003" }]);
+        let overview = serde_json::from_value(overview).expect("an overview");
+        let screen = screen::draw(&overview, false, Style::default());
+        let expected = "
+REGIONS   ROUND TRIP     LAG   TRAFFIC
+eu -> us       80 ms  130 ms  1.5 kB/s
+us -> eu           ?       ?         ?
+
+TUNNEL                THROUGH
+00000001 -> 00000002  00000003
+";
+        assert!(screen.ends_with(expected), "{screen}");
+    }
 }

@@ -1,5 +1,5 @@
-//! Draws the overview as text: the problems, the totals, the groups with their nodes, the moves,
-//! and the prefixes.
+//! Draws the overview as text: the problems, the totals, the groups with their nodes, the links
+//! between regions, the tunnels, the moves, and the prefixes.
 
 use super::style::{Style, Tone};
 use super::table::{self, Align, TableCell};
@@ -8,7 +8,7 @@ use headcount_base::UnixMs;
 use headcount_node::health::text::{grouped, size, time};
 use headcount_node::health::{
     GroupOverview, GroupState, Move, MovePhase, NodeOverview, NodeState, Overview, Problem,
-    Severity,
+    RegionLink, Severity, Tunnel,
 };
 
 /// Maximum length of a line of prose.
@@ -18,9 +18,10 @@ const INDENT: &str = "          ";
 /// The placeholder for a statistic that is not known.
 const UNKNOWN: &str = "?";
 
-const COLUMNS: [(&str, Align); 10] = [
+const COLUMNS: [(&str, Align); 11] = [
     ("NODE", Align::Left),
     ("ID", Align::Left),
+    ("REGION", Align::Left),
     ("STATE", Align::Left),
     ("SLOTS", Align::Right),
     ("KEYS", Align::Right),
@@ -43,6 +44,12 @@ pub(crate) fn draw(overview: &Overview, uses_tls: bool, style: Style) -> String 
     parts.extend(overview.problems.list.iter().map(|it| problem(it, overview.time_ms, style)));
     parts.push(totals(overview) + "\n");
     parts.push(nodes(overview, uses_tls, style));
+    if !overview.region_links.is_empty() {
+        parts.push(region_links(&overview.region_links, style));
+    }
+    if !overview.tunnels.is_empty() {
+        parts.push(tunnels(&overview.tunnels, style));
+    }
     if !overview.moves.is_empty() {
         parts.push(moves(&overview.moves, style));
     }
@@ -99,9 +106,11 @@ fn totals(overview: &Overview) -> String {
         (up, all) if up == all => format!("{all} nodes"),
         (up, all) => format!("{up} of {all} nodes up"),
     };
-    let groups = match overview.groups.len() {
-        0 | 1 => String::new(),
-        count => format!(" in {count} groups"),
+    let groups = match (overview.groups.len(), overview.regions.len()) {
+        (0 | 1, 0 | 1) => String::new(),
+        (groups, 0 | 1) => format!(" in {groups} groups"),
+        (0 | 1, regions) => format!(" in {regions} regions"),
+        (groups, regions) => format!(" in {groups} groups and {regions} regions"),
     };
     let is_estimated = totals.has_all_groups && !overview.moves.is_empty();
     let bound = |is_whole| if is_whole { "" } else { "at least " };
@@ -168,6 +177,7 @@ fn group_row(group: &GroupOverview, now_ms: UnixMs) -> NodeTableRow {
     [
         TableCell::new(Tone::Strong, format!("group {}", group.name)),
         empty(),
+        empty(),
         state,
         TableCell::plain(grouped(group.slots)),
         known(group.keys, grouped),
@@ -197,6 +207,7 @@ fn node_row(node: &NodeOverview, uses_tls: bool, now_ms: UnixMs) -> NodeTableRow
     [
         TableCell::plain(format!("{indent}{}", address.unwrap_or(UNKNOWN))),
         TableCell::plain(node.id.clone().unwrap_or_default()),
+        TableCell::plain(node.region.clone().unwrap_or_default()),
         state,
         TableCell::plain(""),
         known(node.keys, grouped),
@@ -236,6 +247,33 @@ fn node_state(node: &NodeOverview) -> TableCell {
         Some(silent_ms @ 2_000..) => TableCell::new(tone, format!("{name} {}", time(silent_ms))),
         _ => TableCell::new(tone, name),
     }
+}
+
+fn region_links(links: &[RegionLink], style: Style) -> String {
+    let row = |link: &RegionLink| {
+        [
+            TableCell::plain(format!("{} -> {}", link.from, link.to)),
+            known(link.round_trip_ms, time),
+            known(link.lag_ms, time),
+            known(link.bytes_per_second, |bytes| format!("{}/s", size(bytes))),
+        ]
+    };
+    let columns = [
+        ("REGIONS", Align::Left),
+        ("ROUND TRIP", Align::Right),
+        ("LAG", Align::Right),
+        ("TRAFFIC", Align::Right),
+    ];
+    table::draw(columns, &links.iter().map(row).collect::<Vec<_>>(), style)
+}
+
+fn tunnels(tunnels: &[Tunnel], style: Style) -> String {
+    let row = |tunnel: &Tunnel| {
+        let ends = TableCell::new(Tone::Doubtful, format!("{} -> {}", tunnel.from, tunnel.to));
+        [ends, TableCell::plain(&tunnel.relay)]
+    };
+    let columns = [("TUNNEL", Align::Left), ("THROUGH", Align::Left)];
+    table::draw(columns, &tunnels.iter().map(row).collect::<Vec<_>>(), style)
 }
 
 fn moves(moves: &[Move], style: Style) -> String {

@@ -356,6 +356,19 @@ fn the_shorter_packets_of_earlier_releases_are_read() {
 }
 
 #[test]
+fn regions_and_relays_follow_the_rest_of_a_health_report() {
+    let (report, hex) = health_report();
+    let link =
+        crate::wire::RegionStatistics { round_trip_ms: Some(20), lag_ms: 21, bytes_per_second: 22 };
+    let (regions, relays) =
+        ([("r".into(), link)].into(), [(NodeId::new(23), NodeId::new(24))].into());
+    let packet = Packet::HealthReport(HealthReport { regions, relays, ..report }.into());
+    let pinned = bytes(&format!("{hex} 01 0172 0114 15 16 01 17 18"));
+    assert_eq!(packet.to_bytes(), pinned);
+    assert_eq!(Packet::read(&pinned), packet);
+}
+
+#[test]
 fn unknown_and_damaged_packets_are_left_to_the_failure_detector() {
     for hex in ["", "ffffffff", "8080808080 01", "ffffffffff 01", "fdfdfdfdfd", "f9f9f9f9f9 7f"] {
         assert_eq!(Packet::read(&bytes(hex)), Packet::Detector(&bytes(hex)));
