@@ -68,6 +68,22 @@ impl Stream {
         }
     }
 
+    /// Returns the TCP socket, and discards the state of TLS. Both sides have to do that, at a point
+    /// where neither has bytes in flight.
+    ///
+    /// # Errors
+    /// This is a Unix socket.
+    pub fn into_tcp(self) -> io::Result<TcpStream> {
+        match self {
+            Stream::Tcp(stream) => Ok(stream),
+            Stream::Unix(_) => Err(io::ErrorKind::Unsupported.into()),
+            Stream::Tls(stream) => Ok(match *stream {
+                TlsStream::Client(stream) => stream.into_inner().0,
+                TlsStream::Server(stream) => stream.into_inner().0,
+            }),
+        }
+    }
+
     /// Whether both sides have chosen this protocol in the TLS handshake (ALPN).
     pub fn has_agreed_on(&self, protocol: &[u8]) -> bool {
         matches!(self, Stream::Tls(stream) if stream.get_ref().1.alpn_protocol() == Some(protocol))

@@ -13,6 +13,7 @@ use std::io;
 /// # Errors
 /// The node cannot be reached, or refuses this one.
 pub async fn open_session(node: &Node, address: &str) -> io::Result<Stream> {
-    let forwarder = Forwarder { node: node.keyspace.me().node_id(), is_link: false };
+    let forwarder =
+        Forwarder { node: node.keyspace.me().node_id(), is_link: false, is_tunnelled: false };
     open(node, address, forwarder).await.map_err(io::Error::other)
 }

@@ -7,7 +7,7 @@ use headcount_base::NodeId;
 use headcount_config::{Config, TlsCluster};
 use headcount_net::Stream;
 use headcount_replication::handshake::{HandshakeClient, HandshakeError};
-use headcount_replication::{BUSY_TIMEOUTS, PeerRefusal};
+use headcount_replication::{BUSY_TIMEOUTS, ConnectionId, Greeting, PeerRefusal, Resume};
 use headcount_system::{limit_unsent_bytes, set_user_timeout};
 use socket2::{SockRef, TcpKeepalive};
 use std::io;
@@ -20,7 +20,7 @@ use tokio::time::timeout;
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum time to connect by TCP. An unreachable peer is dialled again and again. With a short
 /// timeout, it is reached soon after the network has recovered.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The unsent bytes that a socket takes. The rest of a backlog stays with the engine, where
 /// heartbeats overtake it, and where it can be skipped.
@@ -207,6 +207,32 @@ async fn try_one(
     let config = shared.node.config();
     let stream = timeout(CONNECT_TIMEOUT, connect(socket, config.bind_source_addr)).await;
     let stream = stream.map_err(|_| ConnectionError::Slow)??;
+    let Introduced { id, peer, resume, wire } = introduce(shared, address, stream, mode).await?;
+    if attempt.node.is_some_and(|expected| expected != peer.node) {
+        return Err(ConnectionError::OtherNode);
+    }
+    shared
+        .engine(|engine, now| engine.handshakes().opened(id, address, peer.clone(), resume, now))?;
+    sources::update(shared, |book| book.note_reached(&peer, address, socket, id));
+    Ok((PeerConnection::dialled(shared.clone(), id, &peer, &config), wire))
+}
+
+/// A connection on which a peer has admitted this node.
+pub(crate) struct Introduced {
+    pub(crate) id: ConnectionId,
+    pub(crate) peer: Greeting,
+    pub(crate) resume: Resume,
+    pub(crate) wire: FramedSocket,
+}
+
+/// Runs the handshakes on a socket that leads to `address`.
+pub(crate) async fn introduce(
+    shared: &PeerContext,
+    address: &str,
+    stream: TcpStream,
+    mode: TlsCluster,
+) -> Result<Introduced, ConnectionError> {
+    let config = shared.node.config();
     set_options(&stream, &config)?;
     shared.engine(|engine, _| engine.handshakes().note_contact());
     let secured = timeout(HANDSHAKE_TIMEOUT, secure::dial(&shared.node, mode, stream)).await;
@@ -220,15 +246,7 @@ async fn try_one(
     let dialler = HandshakeClient::new(config.cluster_secret.as_bytes(), rand::random(), greeting);
     let answer = timeout(HANDSHAKE_TIMEOUT, wire.handshake(dialler)).await;
     let (peer, resume) = answer.map_err(|_| ConnectionError::Silent)??;
-    let title = format!("To peer {:08x} ({})", peer.node, peer.address.escape_debug());
-    let node = peer.node;
-    if attempt.node.is_some_and(|expected| expected != node) {
-        return Err(ConnectionError::OtherNode);
-    }
-    shared
-        .engine(|engine, now| engine.handshakes().opened(id, address, peer.clone(), resume, now))?;
-    sources::update(shared, |book| book.note_reached(&peer, address, socket, id));
-    Ok((PeerConnection::new(shared.clone(), (id, node), true, title, &config), wire))
+    Ok(Introduced { id, peer, resume, wire })
 }
 
 /// Connects to a peer, from the address `source` if it is of the peer's IP version.

@@ -3,11 +3,12 @@
 
 use super::compat::open_session;
 use super::dial::{connect, set_options, set_sending_options};
-use super::secure;
 use super::shared::PeerContext;
 use super::wire::{ConnectionError, FramedSocket};
+use super::{secure, tunnels};
 use headcount_net::Stream;
 use headcount_node::Node;
+use headcount_replication::Tunnel;
 use headcount_replication::handshake::{DialPurpose, Forwarder, HandshakeClient};
 use std::io;
 use std::time::Duration;
@@ -21,47 +22,63 @@ const OPENING: Duration = Duration::from_secs(2);
 /// that address, so time has to remain for its name.
 const SOURCE_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// Opens a link to the node at this address of a `cluster-port`. Returns `None` if the node accepts
-/// only sessions.
+/// Opens a link to the node at this address of a `cluster-port`, through a tunnel if there is one.
+/// Returns `None` if the node accepts only sessions.
 ///
 /// # Errors
 /// The node cannot be reached, or refuses this one.
-pub async fn open_link(node: &Node, address: &str) -> io::Result<Option<Stream>> {
-    match open(node, address, Forwarder { node: node.keyspace.me().node_id(), is_link: true }).await
-    {
+pub async fn open_link(
+    node: &Node,
+    address: &str,
+    tunnel: Option<&Tunnel>,
+) -> io::Result<Option<Stream>> {
+    let forwarder =
+        Forwarder { node: node.keyspace.me().node_id(), is_link: true, is_tunnelled: false };
+    let opened = match tunnel {
+        Some(tunnel) => open_on(node, tunnels::connect(node, tunnel).await?, forwarder).await,
+        None => open(node, address, forwarder).await,
+    };
+    match opened {
         Ok(stream) => {
             set_sending_options(&stream, node.config().cluster_node_timeout_ms.into());
             Ok(Some(stream))
         }
-        Err(ConnectionError::ClosedByPeer) => open_session(node, address).await.map(|_| None),
+        Err(ConnectionError::ClosedByPeer) if tunnel.is_none() => {
+            open_session(node, address).await.map(|_| None)
+        }
         Err(error) => Err(io::Error::other(error)),
     }
 }
 
+/// Opens a connection that is not for batches.
 pub(crate) async fn open(
     node: &Node,
     address: &str,
     purpose: impl DialPurpose,
 ) -> Result<Stream, ConnectionError> {
-    timeout(OPENING, dial(node, address, purpose)).await.unwrap_or(Err(ConnectionError::Slow))
+    let opening = async { open_on(node, connect_to_peer(node, address).await?, purpose).await };
+    timeout(OPENING, opening).await.unwrap_or(Err(ConnectionError::Slow))
 }
 
-async fn dial(
+/// Runs both handshakes on a socket.
+async fn open_on(
     node: &Node,
-    address: &str,
+    stream: TcpStream,
     purpose: impl DialPurpose,
 ) -> Result<Stream, ConnectionError> {
     let config = node.config();
-    let stream = connect_to_peer(node, address).await?;
     set_options(&stream, &config)?;
-    let mut wire = FramedSocket::new(secure::dial(node, config.tls.cluster, stream).await?);
-    let dialler = HandshakeClient::new(config.cluster_secret.as_bytes(), rand::random(), purpose);
-    wire.await_admission(dialler).await?;
-    Ok(wire.into_parts().0)
+    let opening = async {
+        let mut wire = FramedSocket::new(secure::dial(node, config.tls.cluster, stream).await?);
+        let secret = config.cluster_secret.as_bytes();
+        wire.await_admission(HandshakeClient::new(secret, rand::random(), purpose)).await?;
+        Ok(wire.into_parts().0)
+    };
+    timeout(OPENING, opening).await.unwrap_or(Err(ConnectionError::Slow))
 }
 
 /// Connects to the source of a peer if replication has reached it there, and otherwise to its name.
-async fn connect_to_peer(node: &Node, address: &str) -> io::Result<TcpStream> {
+pub(crate) async fn connect_to_peer(node: &Node, address: &str) -> io::Result<TcpStream> {
     let local = node.config().bind_source_addr;
     let source = node.peer_addresses.lock().connected_source(address);
     if let Some(socket) = source

@@ -4,8 +4,10 @@ use super::deferred_frames::{DeferredFrames, LOOK};
 use super::dial::set_options;
 use super::listener::PendingPeer;
 use super::shared::{PeerConnection, PeerContext};
+use super::tunnels::{self, ProvenRequest};
 use super::wire::{ConnectionError, DialledBy, FramedSocket};
 use super::{consensus, forwarding, keepalives, posts, secure, sources};
+use headcount_config::Config;
 use headcount_replication::batch::FRAME_BYTES_MAX;
 use headcount_replication::handshake::{BusyNode, Forwarder, HandshakeError, HandshakeServer};
 use headcount_replication::message::{KIND_ENVELOPES, KIND_POSTS, KIND_STATES, is_of_round};
@@ -13,6 +15,7 @@ use headcount_replication::{Affected, InputFault, Packet, PeerFrame, PeerRefusal
 use headcount_store::ScriptsBlocked;
 use std::net::SocketAddr;
 use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::task::yield_now;
@@ -56,6 +59,9 @@ pub(crate) async fn serve(shared: Rc<PeerContext>, pending: PendingPeer) {
         Ok(Admitted::BusyNode(node, wire)) => {
             keepalives::receive(&shared, node, wire.into_parts().0).await
         }
+        Ok(Admitted::Origin(request, wire, config)) => {
+            tunnels::carry(&shared, request, wire, &config).await;
+        }
         Ok(Admitted::Peer(connection, mut wire)) => {
             shared.clear_unauthenticated(from);
             connection.log_connected(&format!(" (from {from})"));
@@ -97,20 +103,27 @@ enum Admitted {
     Peer(PeerConnection, FramedSocket),
     Forwarder(Forwarder, FramedSocket),
     BusyNode(BusyNode, FramedSocket),
+    /// The configuration is the one whose secret the origin of the tunnel has proven.
+    Origin(ProvenRequest, FramedSocket, Arc<Config>),
 }
 
 /// Runs the handshake, after which the peer may send.
 async fn admit(
     shared: &Rc<PeerContext>,
-    stream: TcpStream,
+    mut stream: TcpStream,
     from: SocketAddr,
 ) -> Result<Admitted, ConnectionError> {
+    let is_tunnelled = tunnels::take_mark(&mut stream).await?;
     let config = shared.node.config();
     let mut wire = FramedSocket::new(secure::accept(&shared.node, stream).await?);
     let acceptor = HandshakeServer::new(config.cluster_secret.as_bytes(), rand::random());
     let proven = match wire.examine(acceptor).await? {
         DialledBy::Peer(proven) => proven,
-        DialledBy::Forwarder(forwarder) => return Ok(Admitted::Forwarder(forwarder, wire)),
+        DialledBy::Forwarder(forwarder) => {
+            return Ok(Admitted::Forwarder(Forwarder { is_tunnelled, ..forwarder }, wire));
+        }
+        DialledBy::Origin(_) if is_tunnelled => return Err(HandshakeError::Malformed.into()),
+        DialledBy::Origin(request) => return Ok(Admitted::Origin(request, wire, config)),
         DialledBy::BusyNode(node) => return Ok(Admitted::BusyNode(node, wire)),
     };
     let (id, peer) = (shared.next_connection(), proven.peer());
@@ -119,13 +132,17 @@ async fn admit(
         // The greeting is made before the peer is admitted, so it names the members that this node
         // had met by then.
         let greeting = engine.handshakes().greeting();
-        Ok((greeting, engine.handshakes().accept(id, peer.clone(), now)?))
+        let resume = match is_tunnelled {
+            true => engine.tunnels().accept(id, peer.clone(), now),
+            false => engine.handshakes().accept(id, peer.clone(), now),
+        };
+        Ok((greeting, resume?))
     });
     match answer {
         Ok((greeting, resume)) => {
             let connection =
                 PeerConnection::new(shared.clone(), (id, peer.node), false, title, &config);
-            if !config.cluster_secret.is_empty() {
+            if !config.cluster_secret.is_empty() && !is_tunnelled {
                 sources::update(shared, |book| book.note_source(peer, from));
             }
             wire.send(&proven.welcome(greeting, resume)).await?;
@@ -246,11 +263,9 @@ mod tests {
     use super::*;
     use crate::shared::tests::engine;
     use headcount_base::{MonoMs, NodeId, UnixMs};
-    use headcount_config::Config;
     use headcount_node::{Cluster, InternalConnector, Node};
     use headcount_replication::{EncodedFrame, Now, Post};
     use headcount_store::{ChangeHistory, Keyspace};
-    use std::sync::Arc;
     use std::sync::atomic::Ordering::Relaxed;
     use std::task::{Context, Waker};
 

@@ -4,7 +4,8 @@
 //! the ticks of the replication engine. (The disk thread calls the engine too: see
 //! `replication::engine`.) Each pair of nodes has two connections, one dialled by each node. The
 //! node that has dialled sends (`outgoing`), the node that has accepted receives (`incoming`).
-//! While that thread is stalled, another one may send `keepalives`.
+//! While that thread is stalled, another one may send `keepalives`. Where a link is broken, the
+//! connections run through `tunnels`.
 #![warn(unreachable_pub)]
 
 mod announce;
@@ -30,6 +31,7 @@ mod shared;
 mod sources;
 mod thread;
 mod ticker;
+mod tunnels;
 mod wire;
 
 pub use compat::open_session;

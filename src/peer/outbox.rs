@@ -15,13 +15,21 @@ pub(crate) struct WriteBuffer {
 }
 
 impl WriteBuffer {
+    /// Adds a frame. If the writer makes bundles, the frame may wait for [`WriteBuffer::flush`].
     pub(crate) fn push(&mut self, frame: &EncodedFrame) {
-        for piece in self.writer.write(frame) {
-            if !piece.is_empty() {
-                self.remaining += piece.len();
-                self.pieces.push_back(piece);
-            }
-        }
+        self.writer.push(frame, &mut |piece| add(&mut self.pieces, &mut self.remaining, piece));
+    }
+
+    /// Ends the bundle that is being written.
+    pub(crate) fn flush(&mut self) {
+        self.writer.flush(&mut |piece| add(&mut self.pieces, &mut self.remaining, piece));
+    }
+}
+
+fn add(pieces: &mut VecDeque<Bytes>, remaining: &mut usize, piece: Bytes) {
+    if !piece.is_empty() {
+        *remaining += piece.len();
+        pieces.push_back(piece);
     }
 }
 

@@ -96,6 +96,11 @@ fn pull(connection: &PeerConnection, outbox: &mut WriteBuffer, may_shorten: bool
     connection.shared.engine(|engine, now| {
         outbox.writer.shortens =
             may_shorten && engine.inspection().peer_knows(connection.peer, Capability::ShortFrames);
+        outbox.writer.bundles = engine.traffic().takes_bundles(connection.peer);
+        if outbox.writer.bundles && (connection.signals.has_posts() || !of_single_server.is_empty())
+        {
+            engine.traffic().hurry(connection.peer);
+        }
         for _ in 0..BATCH_FRAMES {
             match engine.traffic().next_frame(connection.id) {
                 Some(frame) => outbox.push(&frame),
@@ -114,6 +119,7 @@ fn pull(connection: &PeerConnection, outbox: &mut WriteBuffer, may_shorten: bool
             outbox.push(&frame);
         }
         of_single_server.iter().for_each(|frame| outbox.push(frame));
+        outbox.flush();
         engine.traffic().transferred(
             connection.id,
             outbox.remaining().min(COUNTED_BYTES) as u64,

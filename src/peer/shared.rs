@@ -2,12 +2,15 @@
 //! a lock across an `await`.
 
 use super::repeated_errors::RepeatedErrors;
+use super::tunnels::CarriedTunnels;
 use super::wire::ConnectionError;
 use headcount_base::{MonoMs, NodeId};
 use headcount_config::Config;
 use headcount_node::clock::follow_clocks;
 use headcount_node::{Cluster, InternalConnector, Node};
-use headcount_replication::{ConnectionId, EncodedFrame, InputFault, Now, ReplicationEngine};
+use headcount_replication::{
+    ConnectionId, EncodedFrame, Greeting, InputFault, Now, ReplicationEngine,
+};
 use headcount_store::{Keyspace, ScriptsBlocked};
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -41,6 +44,8 @@ pub(crate) struct PeerContext {
     pub(crate) dialling: RefCell<BTreeSet<String>>,
     /// The latest addresses of each name that has several. The engine dials each of them.
     pub(crate) latest_addresses: RefCell<BTreeMap<String, Vec<SocketAddr>>>,
+    /// The tunnels that this node carries for other members.
+    pub(crate) carried: CarriedTunnels,
     /// Set when the node leaves. A connection then ends once everything is written.
     pub(crate) leaving: Cell<bool>,
     /// Errors of the addresses that this node dials, and of its peers.
@@ -72,6 +77,10 @@ pub(crate) struct ConnectionSignals {
 }
 
 impl ConnectionSignals {
+    pub(crate) fn has_posts(&self) -> bool {
+        !self.posts.borrow().is_empty()
+    }
+
     /// The next frame to send of those that bypass the engine.
     pub(crate) fn next_post(&self) -> Option<EncodedFrame> {
         let frame = self.posts.borrow_mut().pop_front()?;
@@ -112,6 +121,7 @@ impl PeerContext {
             last_connection: Cell::default(),
             dialling: RefCell::default(),
             latest_addresses: RefCell::default(),
+            carried: CarriedTunnels::default(),
             leaving: Cell::default(),
             repeated_errors: RefCell::default(),
             unauthenticated: RefCell::default(),
@@ -346,6 +356,17 @@ impl PeerConnection {
             shared.close(id, SECRET_CHANGED.to_owned());
         }
         PeerConnection { title, begun: Instant::now(), shared, id, peer, signals }
+    }
+
+    /// Registers a connection that this node has dialled.
+    pub(crate) fn dialled(
+        shared: Rc<PeerContext>,
+        id: ConnectionId,
+        peer: &Greeting,
+        config: &Config,
+    ) -> PeerConnection {
+        let title = format!("To peer {:08x} ({})", peer.node, peer.address.escape_debug());
+        PeerConnection::new(shared, (id, peer.node), true, title, config)
     }
 
     /// Logs that the connection is open.

@@ -4,7 +4,7 @@ use super::farewell::{CONFIRMATION, Farewell, OwnData, RESCUE};
 use super::listener::{PeerListener, is_denied};
 use super::shared::PeerContext;
 use super::ticker::Ticker;
-use super::{consensus, dial, incoming, posts};
+use super::{consensus, dial, incoming, posts, tunnels};
 use headcount_config::Config;
 use headcount_net::tcp::BindError;
 use headcount_node::{InternalConnector, Node};
@@ -141,8 +141,12 @@ impl PeerTasks {
     }
 
     fn tick(&mut self) {
-        for dial in self.ticker.tick() {
+        let (dials, due_tunnels) = self.ticker.tick();
+        for dial in dials {
             self.tasks.spawn_local(dial::dial(self.shared.clone(), dial.address));
+        }
+        for tunnel in due_tunnels {
+            self.tasks.spawn_local(tunnels::dial(self.shared.clone(), tunnel));
         }
     }
 

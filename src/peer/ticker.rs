@@ -9,7 +9,7 @@ use super::shared::{PeerContext, SECRET_CHANGED};
 use headcount_base::MonoMs;
 use headcount_config::Config;
 use headcount_node::CachedConfig;
-use headcount_replication::{Dial, Place, PrimarySettings};
+use headcount_replication::{Dial, Place, PrimarySettings, Tunnel};
 use std::future::poll_fn;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -74,8 +74,8 @@ impl Ticker {
         }
     }
 
-    /// Runs a tick, and returns the addresses to dial.
-    pub(crate) fn tick(&mut self) -> Vec<Dial> {
+    /// Runs a tick, and returns the addresses to dial and the tunnels to open.
+    pub(crate) fn tick(&mut self) -> (Vec<Dial>, Vec<Tunnel>) {
         self.shared.planned_ms.set(MonoMs::ZERO);
         self.shared.node.keyspace.written.lower();
         self.follow_configuration();
@@ -88,7 +88,7 @@ impl Ticker {
         let (dials, closings, identity) = shared.engine(|engine, now| {
             self.directory_due_ms = shared.cluster.directory.update_if_stale(engine, now);
             (
-                engine.handshakes().dials(now),
+                (engine.handshakes().dials(now), engine.tunnels().due(now)),
                 engine.traffic().take_closings(),
                 StoredIdentity::of(engine.settings()),
             )

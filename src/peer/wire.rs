@@ -1,6 +1,7 @@
 //! A peer's socket as a sequence of frames, and the handshake on it.
 
 use super::outbox::WriteBuffer;
+use super::tunnels::ProvenRequest;
 use headcount_net::{Stream, failure_text};
 use headcount_replication::handshake::{
     BusyNode, Challenged, DialPurpose, Forwarder, Greeted, HANDSHAKE_LIMIT_BYTES, HandshakeClient,
@@ -108,6 +109,8 @@ pub(crate) enum DialledBy {
     /// A node that forwards the commands of its clients.
     Forwarder(Forwarder),
     BusyNode(BusyNode),
+    /// A member that wants to reach another one through this node.
+    Origin(ProvenRequest),
 }
 
 /// A peer's socket, as a sequence of frames.
@@ -213,6 +216,10 @@ impl FramedSocket {
             let (node, reply) = self.unless_rejected(greeted.busy_node(&proof)).await?;
             self.send(&reply).await?;
             return Ok(DialledBy::BusyNode(node));
+        }
+        if Greeted::is_tunnel(&proof) {
+            let (request, reply) = self.unless_rejected(greeted.tunnel(&proof)).await?;
+            return Ok(DialledBy::Origin(ProvenRequest { request, reply }));
         }
         let proven = greeted.proven(&proof);
         self.unless_rejected(proven).await.map(|proven| DialledBy::Peer(Box::new(proven)))

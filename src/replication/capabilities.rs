@@ -42,6 +42,10 @@ pub enum Capability {
     TokenPages,
     /// The node derives the hours and days of a history from its minutes.
     LoneMinutes,
+    /// The node reads bundles of frames.
+    Bundles,
+    /// The node opens tunnels, carries those of others, and accepts connections through them.
+    Tunnels,
 }
 
 impl Capability {
@@ -61,6 +65,8 @@ impl Capability {
         Capability::LinearizableBackups,
         Capability::TokenPages,
         Capability::LoneMinutes,
+        Capability::Bundles,
+        Capability::Tunnels,
     ];
 }
 

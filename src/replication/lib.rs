@@ -42,7 +42,7 @@ pub use caller::{Affected, ConnectionId, Dial, InputFault, Now};
 pub use capabilities::{Capabilities, Capability};
 pub use engine::{
     Administration, Durability, Failover, Handles, Handshakes, Inspection, Persistence,
-    ReplicationEngine, Roles, Traffic,
+    ReplicationEngine, Roles, Traffic, Tunnels,
 };
 pub use garbage::{GcRecord, Loss, NotAdmitted};
 pub use groups::{
@@ -53,7 +53,7 @@ pub use journal::replay::{self, JournalReplay};
 pub use journal::saving::{self, Saving, StateBlock};
 pub use journal::{JournalRecord, RecordGroup, ReplicaState, without_states};
 pub use peers::{ClockOffset, MemberCapabilities};
-pub use progress::DrainProgress;
+pub use progress::{Copies, DrainProgress};
 pub use recorder::EventRecorder;
 pub use roster::{NoSuccessor, Roster, RosterEntry};
 pub use service::{
@@ -67,7 +67,7 @@ pub use wire::{
     BootId, CatchUp, ClientAddress, EncodedFrame, FrameError, FrameReader, FrameWriter, Greeting,
     HEADER_BYTES, HealthReport, KeyCounts, KnownBatchLog, MovingKeys, NodeStatistics, Payload,
     PayloadError, PayloadOrigin, PeerFrame, PeerRefusal, Place, Post, RegionStatistics, Remedy,
-    RemovalNotice, Resume, Service, WorstProblem,
+    RemovalNotice, Resume, Service, Tunnel, WorstProblem,
 };
 pub use wire::{
     Contact, Packet, QuorumMessage, SingleServerMessage, SingleServerPacket, batch, handshake,

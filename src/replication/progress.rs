@@ -4,7 +4,17 @@
 use headcount_base::NodeId;
 use headcount_store::Keyspace;
 use parking_lot::Mutex;
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+
+/// What WAIT and WAITAOF count.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Copies {
+    /// Other nodes of this node's group.
+    Nodes,
+    /// Regions, other than this node's, that have such a node.
+    Regions,
+}
 
 /// The last drain that a peer `has` completely, and the last one that it `keeps` after a crash.
 #[derive(Clone, Copy, Debug)]
@@ -13,6 +23,8 @@ pub(super) struct Confirmed {
     /// Whether the peer counts for WAIT. Nodes of other groups get batches without the keys, and a
     /// node that is not connected may have lost what it had confirmed.
     pub(crate) counts: bool,
+    /// The hash of the peer's region, if that is another one than this node's.
+    pub(crate) far_region: Option<u64>,
     pub(crate) has: u64,
     pub(crate) keeps: u64,
 }
@@ -90,9 +102,20 @@ impl DrainProgress {
         self.is_awaited.swap(false, Ordering::SeqCst)
     }
 
-    /// Number of peers that have the drain with this number.
-    pub fn confirmed_by(&self, drain: u64) -> usize {
-        self.peers.lock().iter().filter(|peer| peer.counts && peer.has >= drain).count()
+    /// Number of peers or regions that have the drain with this number.
+    pub fn confirmed_by(&self, drain: u64, copies: Copies) -> usize {
+        self.count(copies, |peer| peer.has >= drain)
+    }
+
+    fn count(&self, copies: Copies, has_confirmed: impl Fn(&Confirmed) -> bool) -> usize {
+        let peers = self.peers.lock();
+        let confirming = peers.iter().filter(|peer| peer.counts && has_confirmed(peer));
+        match copies {
+            Copies::Nodes => confirming.count(),
+            Copies::Regions => {
+                confirming.filter_map(|peer| peer.far_region).collect::<BTreeSet<_>>().len()
+            }
+        }
     }
 
     /// Whether a member of any group has yet to confirm the drain with this number.
@@ -102,9 +125,9 @@ impl DrainProgress {
         at.ok().and_then(|at| peers.get(at)).is_some_and(|peer| peer.has < drain)
     }
 
-    /// Number of peers that would still have the drain with this number after a crash.
-    pub fn kept_by(&self, drain: u64) -> usize {
-        self.peers.lock().iter().filter(|peer| peer.counts && peer.keeps >= drain).count()
+    /// Number of peers or regions that would still have the drain with this number after a crash.
+    pub fn kept_by(&self, drain: u64, copies: Copies) -> usize {
+        self.count(copies, |peer| peer.keeps >= drain)
     }
 
     /// Memory used by the encoder, and by records that the disk thread has not taken yet.

@@ -162,7 +162,7 @@ impl SlotMap {
     }
 
     /// The group of a node.
-    pub(crate) fn group_of(&self, node: NodeId) -> &str {
+    pub fn group_of(&self, node: NodeId) -> &str {
         self.groups.get(&node).map_or(FIRST_GROUP, |(_, group)| group)
     }
 

@@ -81,8 +81,8 @@ impl Acceptor {
                 .register(addr, String::new(), false)
                 .inspect(|it| it.client.set_flag(headcount_node::client_flag::MONITORING, true))
                 .map(client),
-            Origin::Node(Forwarder { node, is_link: true }) => Some(ConnectionKind::Link(node)),
-            Origin::Node(Forwarder { node, is_link: false }) => {
+            Origin::Node(forwarder) if forwarder.is_link => Some(ConnectionKind::Link(forwarder)),
+            Origin::Node(Forwarder { node, .. }) => {
                 let stand_in = self.node.clients.register_forwarded(node);
                 Some(client(ClientRegistration { node: self.node.clone(), client: stand_in }))
             }

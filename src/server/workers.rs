@@ -7,10 +7,10 @@ use super::link::{Executor, Links, ServedChannel, send_last_verdicts, settle_pop
 use super::scripts::ScriptRunner;
 use super::transport::Transport;
 use super::unused_memory;
-use headcount_base::NodeId;
 use headcount_config::Config;
 use headcount_net::{Socket, Stream};
 use headcount_node::{CachedConfig, ClientHandle, Node, OutcomeRelay, ThreadStats};
+use headcount_replication::handshake::Forwarder;
 use rustls::ServerConfig;
 use std::cell::{Cell, RefCell};
 use std::io;
@@ -50,8 +50,8 @@ pub(crate) enum ConnectionKind {
         /// Present if the connection begins with a TLS handshake.
         tls: Option<Arc<ServerConfig>>,
     },
-    /// The node with this id, as a link for the clients of one of its threads.
-    Link(NodeId),
+    /// Another node, as a link for the clients of one of its threads.
+    Link(Forwarder),
 }
 
 /// The registration of a client with its node: in the list of clients, and for pub/sub, MONITOR and
@@ -275,7 +275,7 @@ async fn serve_client(shared: Rc<WorkerState>, accepted: AcceptedClient, _load: 
         ConnectionKind::Link(origin) => {
             return match Stream::adopt(socket) {
                 Ok(stream) => Box::pin(shared.links.serve(origin, stream)).await,
-                Err(error) => tracing::warn!("Cannot serve node {origin:08x}: {error}"),
+                Err(error) => tracing::warn!("Cannot serve node {:08x}: {error}", origin.node),
             };
         }
     };

@@ -42,7 +42,7 @@ pub fn in_order(groups: &[&str], flags: &[&str]) -> Cluster {
 }
 
 /// Waits until each node knows that all others serve clients.
-fn await_online(cluster: &Cluster) {
+pub fn await_online(cluster: &Cluster) {
     cluster.wait_for_links();
     for node in cluster.running() {
         let client = &mut cluster.server(node).connect();

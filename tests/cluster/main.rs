@@ -51,6 +51,7 @@ mod rebalance;
 mod recording;
 mod recovery;
 mod region_status;
+mod regions;
 mod removals;
 mod roles;
 mod secret;

@@ -6,7 +6,9 @@ use std::time::{Duration, Instant};
 
 use crate::support::{Server, eventually, free_port, patience};
 use headcount_base::NodeId;
-use headcount_replication::handshake::{HANDSHAKE_LIMIT_BYTES, HandshakeClient, HandshakeError};
+use headcount_replication::handshake::{
+    HANDSHAKE_LIMIT_BYTES, HandshakeClient, HandshakeError, TunnelRequest,
+};
 use headcount_replication::{EncodedFrame, FrameReader, Greeting, PeerFrame};
 use rustix::process::Signal;
 
@@ -323,4 +325,44 @@ fn unauthenticated_clients_do_not_fill_the_log() {
     let challenge = misconfigured.receive().expect("a challenge");
     misconfigured.send(&dialler.challenged(&challenge).expect("a good one").1);
     node.logs("the nodes have different values of cluster-secret");
+}
+
+#[test]
+fn only_a_member_gets_a_tunnel_and_only_to_a_member() {
+    let relay = Node::start(&["--cluster-secret", "secret", "--cluster-node-id", "1"]);
+    let seed = format!("127.0.0.1:{}", relay.cluster_port);
+    let target = Node::start(&[
+        "--cluster-secret",
+        "secret",
+        "--cluster-node-id",
+        "2",
+        "--cluster-peer",
+        &seed,
+    ]);
+    let ask = |secret: &[u8], [origin, target]: [u32; 2], boot_mark| {
+        let (origin, target) = (NodeId::new(origin), NodeId::new(target));
+        let request = TunnelRequest { origin, boot_mark, target };
+        let (mut client, dialler) =
+            (relay.connect(), HandshakeClient::new(secret, [7; 32], request));
+        client.send(&dialler.hello());
+        let challenge = client.receive().expect("a challenge");
+        let (challenged, proof) = dialler.challenged(&challenge).expect("a good one");
+        client.send(&proof);
+        challenged.admitted(&client.receive()?).ok()?;
+        Some(RawClient { reader: FrameReader::new(HANDSHAKE_LIMIT_BYTES), sent: 0, ..client })
+    };
+    relay.connect().join(b"secret", 9);
+    eventually("a member gets a tunnel", || ask(b"secret", [9, 2], 0).is_some());
+    assert!(ask(b"guess", [9, 2], 0).is_none(), "without the secret");
+    assert!(ask(b"secret", [8, 2], 0).is_none(), "for a node that is no member");
+    assert!(ask(b"secret", [9, 2], 1).is_none(), "for another boot");
+    for other in [1, 3, 9] {
+        assert!(ask(b"secret", [9, other], 0).is_none(), "to node {other}");
+    }
+    let mut tunnel = ask(b"secret", [9, 2], 0).expect("a tunnel");
+    tunnel.join(b"secret", 9);
+    target.logs("From peer 00000009");
+    relay.server.connect().call(&["CONFIG", "SET", "cluster-secret", "other"]).expect("a reply");
+    assert_eq!(tunnel.receive(), None);
+    relay.logs("No tunnel from node 00000009 to node 00000002: cluster-secret has changed");
 }

@@ -6,8 +6,8 @@ use crate::seeds::effort;
 use headcount_base::{MonoMs, NodeId, Replica, UnixMs};
 use headcount_crdt::Deadline;
 use headcount_replication::{
-    ConnectionId, FrameReader, KnownBatchLog, Now, PeerRefusal, RemovalNotice, ReplicationEngine,
-    ReplicationSettings,
+    ConnectionId, Copies, FrameReader, KnownBatchLog, Now, PeerRefusal, RemovalNotice,
+    ReplicationEngine, ReplicationSettings,
 };
 use headcount_store::{ChangeHistory, KeyRef, Keyspace, Mode};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -279,9 +279,15 @@ fn wait_counts_nobody_who_was_sent_nothing_since_the_comeback() {
     b.tick(&theirs, at(1_017));
     hand_over(&mut b, &mut a, &keyspace, 2, 1_017);
     a.tick(&keyspace, at(1_020));
-    assert_eq!((value(&theirs, 0, b"x", 1_030), a.handles().progress.confirmed_by(ticket)), (0, 0));
+    assert_eq!(
+        (value(&theirs, 0, b"x", 1_030), a.handles().progress.confirmed_by(ticket, Copies::Nodes)),
+        (0, 0)
+    );
     hand_over(&mut a, &mut b, &theirs, 1, 1_030);
     b.tick(&theirs, at(1_035));
     hand_over(&mut b, &mut a, &keyspace, 2, 1_035);
-    assert_eq!((value(&theirs, 0, b"x", 1_040), a.handles().progress.confirmed_by(ticket)), (1, 1));
+    assert_eq!(
+        (value(&theirs, 0, b"x", 1_040), a.handles().progress.confirmed_by(ticket, Copies::Nodes)),
+        (1, 1)
+    );
 }

@@ -1,21 +1,24 @@
 //! Frames of a peer connection either arrive as they were sent, or end the connection.
 
+use headcount_replication::message::KIND_BUNDLE;
 use headcount_replication::{EncodedFrame, FrameError, FrameReader, FrameWriter, HEADER_BYTES};
 use proptest::{collection::vec, prelude::*, sample::Index};
 
+use headcount_testkit::engines::encode;
 use headcount_testkit::properties::peer_frame::{
     LIMIT_BYTES, forged, payloads_are_read_or_refused, pieces_make_no_difference, read_in_pieces,
 };
 
-/// The first bytes of a header: the present version, kind 7, not compressed.
-const FRONT: [u8; 4] = [0xC1, 7, 0, 0];
-const LZ4: [u8; 4] = [0xC1, 7, 1, 0];
+/// The first bytes of a header: the present version, kind 9, not compressed.
+const FRONT: [u8; 4] = [0xC1, 9, 0, 0];
+const LZ4: [u8; 4] = [0xC1, 9, 1, 0];
 
 type Message = (u8, Vec<u8>);
 
 /// Generates short messages, and long ones with few different bytes, which are compressed.
 fn message() -> impl Strategy<Value = Message> {
-    (any::<u8>(), prop_oneof![vec(any::<u8>(), 0..60), vec(0u8..3, 4_000..LIMIT_BYTES)])
+    let kind = any::<u8>().prop_filter("the reader takes bundles apart", |it| *it != KIND_BUNDLE);
+    (kind, prop_oneof![vec(any::<u8>(), 0..60), vec(0u8..3, 4_000..LIMIT_BYTES)])
 }
 
 fn encoded(messages: &[Message]) -> Vec<u8> {
@@ -99,7 +102,7 @@ proptest! {
 
 #[test]
 fn the_format_is_as_described() {
-    let frame = EncodedFrame::new(7, b"payload".to_vec());
+    let frame = EncodedFrame::new(9, b"payload".to_vec());
     for number in [0, 1, 0x0102_0304, u32::MAX] {
         assert_eq!(frame.encode(number), forged(FRONT, number, b"payload"));
         assert_eq!(frame.header(number)[..], frame.encode(number)[..HEADER_BYTES]);
@@ -108,15 +111,15 @@ fn the_format_is_as_described() {
 
 #[test]
 fn large_payloads_are_compressed_where_that_helps() {
-    let large = EncodedFrame::new(7, vec![b'a'; 9_000]);
+    let large = EncodedFrame::new(9, vec![b'a'; 9_000]);
     assert!(large.len() < 100, "{}", large.len());
-    assert_eq!(read(&large.encode(0)), (vec![(7, vec![b'a'; 9_000])], None));
-    assert_eq!(EncodedFrame::new(7, vec![b'a'; 4_096]).len(), 4_096);
+    assert_eq!(read(&large.encode(0)), (vec![(9, vec![b'a'; 9_000])], None));
+    assert_eq!(EncodedFrame::new(9, vec![b'a'; 4_096]).len(), 4_096);
     let noise: Vec<u8> =
         (0..9_000u64).map(|n| xxhash_rust::xxh3::xxh3_64(&n.to_le_bytes()) as u8).collect();
-    let noisy = EncodedFrame::new(7, noise.clone());
+    let noisy = EncodedFrame::new(9, noise.clone());
     assert_eq!(noisy.len(), 9_000);
-    assert_eq!(read(&noisy.encode(0)), (vec![(7, noise)], None));
+    assert_eq!(read(&noisy.encode(0)), (vec![(9, noise)], None));
 }
 
 #[test]
@@ -131,27 +134,27 @@ fn other_protocols_and_versions_are_told_apart() {
 
 #[test]
 fn unknown_flags_are_refused() {
-    assert_eq!(error(&forged([0xC1, 7, 2, 0], 0, b"")), Some(FrameError::Damaged));
-    assert_eq!(error(&forged([0xC1, 7, 0, 1], 0, b"")), Some(FrameError::Damaged));
+    assert_eq!(error(&forged([0xC1, 9, 2, 0], 0, b"")), Some(FrameError::Damaged));
+    assert_eq!(error(&forged([0xC1, 9, 0, 1], 0, b"")), Some(FrameError::Damaged));
 }
 
 #[test]
 fn what_is_too_long_is_refused_by_its_header() {
     let too_long = |bytes| Some(FrameError::TooLong { bytes, limit_bytes: LIMIT_BYTES });
-    let header = EncodedFrame::new(7, Vec::new()).header(0);
+    let header = EncodedFrame::new(9, Vec::new()).header(0);
     let announcing = |len: u32| [&header[..8], &len.to_le_bytes(), &header[12..]].concat();
     assert_eq!(error(&announcing(LIMIT_BYTES as u32 + 1)), too_long(LIMIT_BYTES + 1));
     assert_eq!(error(&announcing(u32::MAX)), too_long(u32::MAX as usize));
     assert_eq!(error(&announcing(LIMIT_BYTES as u32)), None);
     // The payload exceeds the limit only when it is decompressed.
-    let packed = EncodedFrame::new(7, vec![0; LIMIT_BYTES + 1]).encode(0);
+    let packed = EncodedFrame::new(9, vec![0; LIMIT_BYTES + 1]).encode(0);
     assert_eq!(error(&packed), too_long(LIMIT_BYTES + 1));
 }
 
 #[test]
 fn an_announced_length_takes_no_memory() {
     let mut reader = FrameReader::new(1 << 30);
-    let header = EncodedFrame::new(7, Vec::new()).header(0);
+    let header = EncodedFrame::new(9, Vec::new()).header(0);
     reader.push(&[&header[..8], &(1u32 << 30).to_le_bytes(), &header[12..]].concat());
     assert_eq!(reader.next_frame(), Ok(None));
     assert!(reader.buffer().capacity() < 1_000);
@@ -160,7 +163,7 @@ fn an_announced_length_takes_no_memory() {
 #[test]
 fn a_block_that_announces_more_than_it_can_hold_is_damaged() {
     let announcing = |len: u32| forged(LZ4, 0, &[&len.to_le_bytes()[..], &[0x10, b'a']].concat());
-    assert_eq!(read(&announcing(1)), (vec![(7, b"a".to_vec())], None));
+    assert_eq!(read(&announcing(1)), (vec![(9, b"a".to_vec())], None));
     for len in [0, 2, 9_999] {
         assert_eq!(error(&announcing(len)), Some(FrameError::Damaged), "{len}");
     }
@@ -172,7 +175,7 @@ fn a_block_that_announces_more_than_it_can_hold_is_damaged() {
 #[test]
 fn repeated_frames_are_skipped_and_gaps_are_refused() {
     let frame = |number: u32| forged(FRONT, number, &number.to_le_bytes());
-    let message = |number: u32| (7, number.to_le_bytes().to_vec());
+    let message = |number: u32| (9, number.to_le_bytes().to_vec());
     let bytes = [frame(0), frame(0), frame(1), frame(0), frame(1), frame(2)].concat();
     assert_eq!(read(&bytes), (vec![message(0), message(1), message(2)], None));
     let gap = Some(FrameError::OutOfOrder { number: 2, expected: 1 });
@@ -186,7 +189,7 @@ fn a_buffer_does_not_stay_as_large_as_its_largest_frame() {
     let noise: Vec<u8> = (0..1u64 << 20)
         .flat_map(|n| xxhash_rust::xxh3::xxh3_64(&n.to_le_bytes()).to_le_bytes())
         .collect();
-    reader.push(&EncodedFrame::new(7, noise.clone()).encode(0));
+    reader.push(&EncodedFrame::new(9, noise.clone()).encode(0));
     reader.push(&EncodedFrame::new(8, b"small".to_vec()).encode(1)[..10]);
     let frame = reader.next_frame().expect("a good frame").expect("a whole one");
     assert!(frame.payload == noise);
@@ -202,7 +205,7 @@ fn a_buffer_does_not_stay_as_large_as_its_largest_frame() {
 fn shortened(messages: &[Message]) -> Vec<Vec<u8>> {
     let mut writer = FrameWriter::default();
     let write = |(kind, payload): &Message| {
-        let frame = writer.write(&EncodedFrame::new(*kind, payload.clone())).concat();
+        let frame = encode(&mut writer, [&EncodedFrame::new(*kind, payload.clone())]);
         writer.shortens = true;
         frame
     };
@@ -246,5 +249,67 @@ fn a_batch_of_any_small_size_costs_little_if_it_repeats_the_last() {
         assert!(frames[2].len() < 20 + len as usize / 10, "{} of {len} bytes", frames[2].len());
         assert_eq!(read_in_pieces(&frames.concat(), &[1]), read_in_pieces(&frames.concat(), &[]));
         assert_eq!(read(&frames.concat()), (messages, None));
+    }
+}
+
+/// Encodes messages as on a connection to another region. Each group is written at once.
+fn bundled(groups: &[Vec<Message>], has_tls: bool) -> Vec<Vec<u8>> {
+    let mut writer = FrameWriter::default();
+    (writer.bundles, writer.shortens) = (true, !has_tls);
+    let write = |group: &Vec<Message>| {
+        let frames = group.iter().map(|(kind, payload)| EncodedFrame::new(*kind, payload.clone()));
+        encode(&mut writer, &Vec::from_iter(frames))
+    };
+    groups.iter().map(write).collect()
+}
+
+proptest! {
+    #[test]
+    fn bundles_are_read_as_their_frames(
+        groups in vec(vec((1u8..7, prop_oneof![8 => vec(0u8..2, 0..600), 8 => vec(any::<u8>(), 0..300), 1 => Just(vec![7; 5_000])]), 0..12), 0..30),
+        has_tls: bool,
+        pieces in vec(any::<u8>(), 1..4),
+    ) {
+        let bytes = bundled(&groups, has_tls).concat();
+        prop_assert_eq!(read_in_pieces(&bytes, &pieces), read_in_pieces(&bytes, &[]));
+        prop_assert_eq!(read(&bytes), (groups.concat(), None));
+    }
+
+    #[test]
+    fn a_forged_bundle_gives_no_more_than_a_bundle_can_hold(
+        change in any::<(Index, u8)>(),
+        len in any::<Index>(),
+    ) {
+        let group = Vec::from_iter((0..9).map(|at| (2, vec![at; 40])));
+        let mut payload = bundled(&[group], true).concat().split_off(HEADER_BYTES);
+        *change.0.get_mut(&mut payload) = change.1;
+        payload.truncate(len.index(2 * payload.len()));
+        let (messages, error) = read(&EncodedFrame::new(KIND_BUNDLE, payload).encode(0));
+        prop_assert!(messages.len() <= 256);
+        prop_assert_eq!(error, messages.is_empty().then_some(FrameError::Damaged));
+    }
+}
+
+#[test]
+fn many_frames_take_several_bundles() {
+    let small = Vec::from_iter((0..1_000u32).map(|at| (4, at.to_le_bytes().to_vec())));
+    let large = Vec::from_iter((0..40).map(|at| (4, vec![at; 4_096])));
+    let groups = [small, large];
+    assert_eq!(read(&bundled(&groups, false).concat()), (groups.concat(), None));
+}
+
+/// Someone who can write, and sees the lengths of encrypted bundles, must not learn other values.
+#[test]
+fn with_tls_the_length_of_a_bundle_does_not_depend_on_what_clients_write() {
+    let message = |kind, text: &str| (kind, [&[3; 5], text.as_bytes()].concat());
+    let len = |kind, guess, has_tls| {
+        let secret = message(kind, "session:4f9c2a7e5b1d8c3f");
+        let groups = [vec![secret.clone(), secret.clone()], vec![secret, message(kind, guess)]];
+        bundled(&groups, has_tls)[1].len()
+    };
+    let (right, wrong) = ("session:4f9c2a7e5b1d8c3f", "session:0123456789abcdeg");
+    for kind in 1..=5 {
+        assert_eq!(len(kind, right, true), len(kind, wrong, true), "kind {kind}");
+        assert!(len(kind, right, false) < len(kind, wrong, false), "kind {kind}");
     }
 }

@@ -5,7 +5,7 @@ use crate::engines::mesh::Mesh;
 use crate::engines::{Node, at, deliver, dial, hand_over, run, settings};
 use headcount_base::NodeId;
 use headcount_replication::message::ControlMessage;
-use headcount_replication::{ClientAddress, ReplicationSettings, Service};
+use headcount_replication::{ClientAddress, Copies, ReplicationSettings, Service};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 use std::task::{Context, Wake, Waker};
@@ -113,15 +113,15 @@ fn peers_acknowledge_at_once_only_if_somebody_waits() {
     };
     mesh.run_on_demand(BEGUN_MS..4_100);
     let drain = write(&mut mesh, 4_100);
-    assert_eq!(progress.confirmed_by(drain), 0);
+    assert_eq!(progress.confirmed_by(drain, Copies::Nodes), 0);
     mesh.run_on_demand(4_110..4_151);
-    assert_eq!(progress.confirmed_by(drain), 2);
+    assert_eq!(progress.confirmed_by(drain, Copies::Nodes), 2);
 
     let drain = write(&mut mesh, 4_151);
     progress.note_awaited();
     mesh.nodes[0].tick(4_161);
     mesh.run_on_demand(4_161..4_162);
-    assert_eq!(progress.confirmed_by(drain), 2);
+    assert_eq!(progress.confirmed_by(drain, Copies::Nodes), 2);
 }
 
 /// Such a node does not say when a client waits.
@@ -144,7 +144,7 @@ fn a_node_of_an_earlier_release_gets_every_acknowledgement_at_once() {
     assert!(new.is_due(1_070));
     new.tick(1_070);
     hand_over(&mut new, &mut old, 2, 1_070);
-    assert_eq!(old.engine.handles().progress.confirmed_by(drain), 1);
+    assert_eq!(old.engine.handles().progress.confirmed_by(drain, Copies::Nodes), 1);
 }
 
 /// Nobody has the first batch of a removed node, and one member has the second.

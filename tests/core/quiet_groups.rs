@@ -4,7 +4,7 @@ use crate::engines::mesh::{Mesh, Sent};
 use crate::engines::{Node, WINDOW_BYTES, at, deliver, hand_over, settings};
 use headcount_base::{NodeId, key_slot};
 use headcount_replication::message::{ControlMessage, KIND_BATCH, KIND_STATES};
-use headcount_replication::{ClientAddress, ReplicationSettings, Service, Status};
+use headcount_replication::{ClientAddress, Copies, ReplicationSettings, Service, Status};
 use std::ops::Range;
 
 /// By this time the rounds with which nodes begin have ended.
@@ -83,7 +83,7 @@ fn a_client_that_waits_does_not_trouble_other_groups() {
     let drain = progress.ticket();
     progress.note_awaited();
     let sent = run(&mut mesh, BEGUN_MS + 100..BEGUN_MS + 115);
-    assert_eq!(progress.confirmed_by(drain), 1);
+    assert_eq!(progress.confirmed_by(drain, Copies::Nodes), 1);
     assert_eq!(between(&sent, 0, 2).chain(between(&sent, 2, 0)).count(), 0);
 }
 

@@ -3,7 +3,7 @@
 use crate::engines::mesh::Mesh;
 use crate::engines::{Node, WINDOW_BYTES, at, dial, hand_over, run, settings};
 use headcount_base::NodeId;
-use headcount_replication::{FrameReader, InputFault, PeerRefusal, ReplicationSettings};
+use headcount_replication::{Copies, FrameReader, InputFault, PeerRefusal, ReplicationSettings};
 
 /// Returns how many tombstones two nodes still have, five minutes after one of them crashed, was
 /// restarted and a key was deleted. With a `gap`, the other node had a batch of the crashed one but
@@ -224,12 +224,12 @@ fn wait_counts_nobody_who_has_an_earlier_stream_only() {
     b.tick(7_550);
     hand_over(b, a, 101, 7_550);
     a.tick(7_600);
-    assert_eq!(a.engine.handles().progress.confirmed_by(ticket), 0);
+    assert_eq!(a.engine.handles().progress.confirmed_by(ticket, Copies::Nodes), 0);
     hand_over(a, b, 100, 7_600);
     b.tick(7_650);
     hand_over(b, a, 101, 7_650);
     assert_eq!(
-        (b.value(b"after", 7_650), a.engine.handles().progress.confirmed_by(ticket)),
+        (b.value(b"after", 7_650), a.engine.handles().progress.confirmed_by(ticket, Copies::Nodes)),
         ("1".into(), 1)
     );
 }

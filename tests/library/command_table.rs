@@ -19,6 +19,7 @@ const DIFFERENT: &[(&str, &str, &str)] = &[
     ("ttl", "arity", "asks for a member too"),
     ("pttl", "arity", "asks for a member too"),
     ("persist", "arity", "takes a member too"),
+    ("wait", "arity", "takes REGIONS too"),
     ("zrank", "arity", "takes WITHSCORE since Redis 7.2"),
     ("zrevrank", "arity", "takes WITHSCORE since Redis 7.2"),
     ("cluster|info", "flags", "answers while loading, as in Valkey 8"),

@@ -33,6 +33,7 @@ mod rare_limits;
 mod rare_races;
 mod rare_returns;
 mod recording;
+mod regions;
 mod repeated_starts;
 mod replay;
 mod restarts;

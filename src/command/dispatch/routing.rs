@@ -153,7 +153,9 @@ impl<'b> Batch<'b, '_> {
             _ if session.forwarding.round.is_some() && entry.full_name != "multi" => {
                 Destination::Later
             }
-            _ if session.forwarding.is_forwarded => Destination::Here,
+            _ if session.forwarding.is_forwarded => {
+                self.route_for_other_group(route, placement, session)
+            }
             _ => self.route_without_keys(request, placement, session),
         };
         match among_groups {

@@ -3,6 +3,7 @@
 
 use super::target::PrimaryUse;
 use super::*;
+use crate::request::merge::Merge;
 use crate::request::placement::Placement;
 use crate::request::queue::Queue;
 use crate::table::Route;
@@ -56,6 +57,33 @@ impl Batch<'_, '_> {
     pub(super) fn follows_primary(&self, session: &Session) -> bool {
         self.primary_config(session).is_some()
             && self.node.cluster.iter().any(|cluster| cluster.primary.followed().is_some())
+    }
+
+    /// Finds the nodes for a forwarded request without keys. Another group reaches this one through
+    /// a node of its own region, but its scripts may run on the primary. So SCRIPT KILL and its
+    /// like go there, too.
+    pub(super) fn route_for_other_group(
+        &self,
+        route: Route,
+        placement: Placement,
+        session: &mut Session,
+    ) -> Destination {
+        let (Route::AllGroups(needs), Some(cluster), Some(origin)) =
+            (route, &self.node.cluster, session.forwarding.origin)
+        else {
+            return Destination::Here;
+        };
+        let (table, me) = (&*cluster.slot_table, self.node.keyspace.me().node_id());
+        let slot_map = table.slot_map();
+        if placement.needs_primary
+            || !self.follows_primary(session)
+            || slot_map.group_of(origin) == slot_map.group_of(me)
+        {
+            return Destination::Here;
+        }
+        session.forwarding.round(table);
+        let nodes = vec![Owners::OWN_GROUP, Owners::OWN_PRIMARY];
+        Destination::Each(Box::new((nodes, Merge::Alike(needs))))
     }
 
     /// The kinds of keys that a transaction uses or watches.

@@ -5,17 +5,18 @@ use crate::table::{Command, Flags, Route};
 use crate::{After, AwaitConfirmed, Call, CommandError};
 use headcount_base::number::parse_i64;
 use headcount_node::{Confirmation, Node};
+use headcount_replication::Copies;
 use headcount_resp::ReplyWriter;
 use std::time::Duration;
 
 pub(crate) const WAIT: Command = Command {
     name: "wait",
-    arity: 3,
+    arity: -3,
     flags: Flags::BLOCKING,
     since: "3.0.0",
-    summary: "Waits until a number of other nodes have this connection's earlier writes, or until \
-              a timeout.",
-    syntax: "numreplicas timeout",
+    summary: "Waits until a number of other nodes or regions have this connection's earlier \
+              writes, or until a timeout.",
+    syntax: "numreplicas timeout [REGIONS]",
     categories: &["connection"],
     tips: &["request_policy:all_shards", "response_policy:agg_min"],
     run: wait,
@@ -24,11 +25,11 @@ pub(crate) const WAIT: Command = Command {
 
 pub(crate) const WAITAOF: Command = Command {
     name: "waitaof",
-    arity: 4,
+    arity: -4,
     since: "7.2.0",
     summary: "Waits until this connection's earlier writes are on disk, here and on a number of \
-              other nodes, or until a timeout.",
-    syntax: "numlocal numreplicas timeout",
+              other nodes or regions, or until a timeout.",
+    syntax: "numlocal numreplicas timeout [REGIONS]",
     categories: &[],
     tips: &[],
     run: waitaof,
@@ -43,29 +44,48 @@ const NOT_LOCAL: CommandError =
 const NOT_POSITIVE: CommandError =
     CommandError::fixed("ERR value is out of range, must be positive");
 
+const NO_REGION: CommandError = CommandError::fixed(
+    "ERR REGIONS cannot be used, because this node has no region. Set cluster-region on all nodes",
+);
+
+/// Reads what is to be counted from the arguments after the first `usual` ones.
+fn copies(call: &Call<'_, '_>, name: &str, usual: usize) -> Result<Copies, CommandError> {
+    match call.args.get(usual) {
+        None => Ok(Copies::Nodes),
+        Some(word) if call.args.len() == usual + 1 && word.eq_ignore_ascii_case(b"regions") => {
+            let has_region = !call.node.config().cluster_member.region().is_empty();
+            if has_region { Ok(Copies::Regions) } else { Err(NO_REGION) }
+        }
+        // Redis has no options here, and so this error.
+        Some(_) => Err(CommandError::arity(name)),
+    }
+}
+
 fn wait(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
+    let copies = copies(call, "wait", 3)?;
     // As in Redis, a negative number is satisfied at once, like 0.
-    let peers = usize::try_from(call.integer(1)?).unwrap_or(0);
+    let count = usize::try_from(call.integer(1)?).unwrap_or(0);
     let timeout_ms = timeout_ms(&call.args[2], call.now_ms())?;
-    await_confirmed(call, Confirmation::InMemory { peers }, timeout_ms);
+    await_confirmed(call, Confirmation::InMemory { count, copies }, timeout_ms);
     Ok(())
 }
 
 /// The peers of this node take the part of Redis's replicas.
 fn waitaof(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
+    let copies = copies(call, "waitaof", 4)?;
     let here = match call.integer(1)? {
         0 => false,
         1 => true,
         _ => return Err(NOT_LOCAL),
     };
     // Redis has a single error for non-numbers and negative numbers.
-    let peers = call.integer(2).ok().and_then(|peers| usize::try_from(peers).ok());
-    let peers = peers.ok_or(NOT_POSITIVE)?;
+    let count = call.integer(2).ok().and_then(|count| usize::try_from(count).ok());
+    let count = count.ok_or(NOT_POSITIVE)?;
     let timeout_ms = timeout_ms(&call.args[3], call.now_ms())?;
     if here && !(call.node.disk().is_some() && call.node.config().appendonly) {
         return Err(NO_LOG);
     }
-    await_confirmed(call, Confirmation::OnDisk { here, peers }, timeout_ms);
+    await_confirmed(call, Confirmation::OnDisk { here, count, copies }, timeout_ms);
     Ok(())
 }
 
@@ -89,14 +109,14 @@ fn await_confirmed(call: &mut Call<'_, '_>, what: Confirmation, timeout_ms: u64)
 }
 
 impl AwaitConfirmed {
-    /// How many nodes have confirmed the writes up to `drain`: one number for WAIT, two for
-    /// WAITAOF.
+    /// How many nodes or regions have confirmed the writes up to `drain`: one number for WAIT, two
+    /// for WAITAOF.
     pub fn confirmed(&self, node: &Node, drain: u64) -> Vec<i64> {
         let count = |peers: usize| i64::try_from(peers).unwrap_or(i64::MAX);
         match self.what {
-            Confirmation::InMemory { .. } => vec![count(node.confirmed_by(drain))],
-            Confirmation::OnDisk { .. } => {
-                vec![i64::from(node.is_kept(drain)), count(node.kept_by(drain))]
+            Confirmation::InMemory { copies, .. } => vec![count(node.confirmed_by(drain, copies))],
+            Confirmation::OnDisk { copies, .. } => {
+                vec![i64::from(node.is_kept(drain)), count(node.kept_by(drain, copies))]
             }
         }
     }
@@ -114,15 +134,17 @@ impl AwaitConfirmed {
     /// Encodes the request for a node of another group.
     pub fn words(&self) -> Vec<String> {
         let timeout = self.timeout_ms.to_string();
-        match self.what {
-            Confirmation::InMemory { peers } => {
-                vec![called("wait").into(), peers.to_string(), timeout]
+        let (mut words, copies) = match self.what {
+            Confirmation::InMemory { count, copies } => {
+                (vec![called("wait").into(), count.to_string(), timeout], copies)
             }
-            Confirmation::OnDisk { here, peers } => {
+            Confirmation::OnDisk { here, count, copies } => {
                 let here = u8::from(here).to_string();
-                vec![called("waitaof").into(), here, peers.to_string(), timeout]
+                (vec![called("waitaof").into(), here, count.to_string(), timeout], copies)
             }
-        }
+        };
+        words.extend((copies == Copies::Regions).then(|| "REGIONS".to_owned()));
+        words
     }
 
     pub fn answer(&self, confirmed: &[i64], reply: &mut ReplyWriter<'_>) {

@@ -4,6 +4,7 @@
 //! [`DrainProgress`](headcount_replication::DrainProgress).
 
 use crate::{Disk, Node};
+use headcount_replication::Copies;
 use std::future::pending;
 use std::sync::Arc;
 use tokio::sync::futures::Notified;
@@ -11,19 +12,20 @@ use tokio::sync::futures::Notified;
 /// The confirmation that a command waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Confirmation {
-    /// At least `peers` peers have the writes, in memory or on disk (WAIT).
-    InMemory { peers: usize },
-    /// At least `peers` peers have the writes on disk and, if `here`, so has this node (WAITAOF).
-    OnDisk { here: bool, peers: usize },
+    /// At least `count` peers or regions have the writes, in memory or on disk (WAIT).
+    InMemory { count: usize, copies: Copies },
+    /// At least `count` peers or regions have the writes on disk and, if `here`, so has this node
+    /// (WAITAOF).
+    OnDisk { here: bool, count: usize, copies: Copies },
 }
 
 impl Confirmation {
     /// Whether all writes up to `drain` are confirmed.
     pub fn is_there(self, node: &Node, drain: u64) -> bool {
         match self {
-            Confirmation::InMemory { peers } => node.confirmed_by(drain) >= peers,
-            Confirmation::OnDisk { here, peers } => {
-                (!here || node.is_kept(drain)) && node.kept_by(drain) >= peers
+            Confirmation::InMemory { count, copies } => node.confirmed_by(drain, copies) >= count,
+            Confirmation::OnDisk { here, count, copies } => {
+                (!here || node.is_kept(drain)) && node.kept_by(drain, copies) >= count
             }
         }
     }
@@ -37,14 +39,14 @@ impl Node {
             .then(|| cluster.progress.ticket())
     }
 
-    /// Number of peers that have all writes up to `drain`; 0 for a node alone.
-    pub fn confirmed_by(&self, drain: u64) -> usize {
-        self.cluster.as_ref().map_or(0, |cluster| cluster.progress.confirmed_by(drain))
+    /// Number of peers or regions that have all writes up to `drain`; 0 for a node alone.
+    pub fn confirmed_by(&self, drain: u64, copies: Copies) -> usize {
+        self.cluster.as_ref().map_or(0, |cluster| cluster.progress.confirmed_by(drain, copies))
     }
 
-    /// Number of peers that would still have all writes up to `drain` after a crash.
-    pub fn kept_by(&self, drain: u64) -> usize {
-        self.cluster.as_ref().map_or(0, |cluster| cluster.progress.kept_by(drain))
+    /// Number of peers or regions that would still have all writes up to `drain` after a crash.
+    pub fn kept_by(&self, drain: u64, copies: Copies) -> usize {
+        self.cluster.as_ref().map_or(0, |cluster| cluster.progress.kept_by(drain, copies))
     }
 
     /// Whether this node would still have all writes up to `drain` after a crash.

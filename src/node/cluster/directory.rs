@@ -2,10 +2,14 @@
 //! serving threads read it, or wait for its changes, without the engine's lock.
 
 use headcount_base::{MonoMs, NodeId};
-use headcount_replication::{Capability, Contact, Now, ReplicationEngine, RosterEntry, Service};
+use headcount_replication::{
+    Capability, Contact, Now, ReplicationEngine, RosterEntry, Service, Tunnel,
+};
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::time::Duration;
 use tokio::sync::watch;
+use tokio::time::timeout;
 
 /// Shortest time between two regular updates.
 const UPDATE_MS: u64 = 20;
@@ -41,9 +45,13 @@ pub struct Listing {
     /// The address of the member's `cluster-port`.
     pub address: String,
     pub presence: Presence,
+    /// The tunnel through which this node reaches the member, if it needs one.
+    pub tunnel: Option<Tunnel>,
+    /// Whether the member reaches this node through a tunnel.
+    pub dials_through_tunnel: bool,
     /// Whether the member executes forwarded requests.
     pub(crate) knows_forwarding: bool,
-    /// Whether the member is the primary of its group, or the best one that is online.
+    /// Whether the member executes what this node forwards to its group.
     is_target: bool,
 }
 
@@ -60,22 +68,43 @@ pub enum Presence {
     Down,
 }
 
+impl Listing {
+    /// The member through which this node reaches this one; `None` if it does so directly.
+    pub fn relay(&self) -> Option<NodeId> {
+        self.tunnel.as_ref().map(|tunnel| tunnel.relay)
+    }
+}
+
 impl Listings {
+    pub fn member(&self, node: NodeId) -> Option<&Listing> {
+        self.members.iter().find(|member| member.node == node)
+    }
+
     pub fn presence_of(&self, node: NodeId) -> Option<Presence> {
-        self.members.iter().find(|member| member.node == node).map(|member| member.presence)
+        self.member(node).map(|member| member.presence)
     }
 
     /// The member with this id, if it is online.
     pub fn online(&self, node: NodeId) -> Option<&Listing> {
-        let member = self.members.iter().find(|member| member.node == node);
-        member.filter(|member| matches!(member.presence, Presence::Online { .. }))
+        self.member(node).filter(|member| matches!(member.presence, Presence::Online { .. }))
     }
 
     pub fn of_group(&self, group: &str) -> impl Iterator<Item = &Listing> {
         self.members.iter().filter(move |member| member.group == group)
     }
 
-    /// The node that executes what is forwarded to a group: its primary, if that is online.
+    /// The number of online members in the group of both nodes; 0 unless both are among them.
+    pub fn online_beside(&self, nodes: [NodeId; 2]) -> usize {
+        match nodes.map(|node| self.online(node)) {
+            [Some(one), Some(other)] if one.group == other.group => {
+                self.of_group(&one.group).filter(|it| self.online(it.node).is_some()).count()
+            }
+            _ => 0,
+        }
+    }
+
+    /// The node that executes what is forwarded to a group: one in this node's region, or else its
+    /// primary, if that is online.
     ///
     /// A request that has come from a node of that group, its `origin`, returns there. The slot has
     /// just moved then, and the client's next request, which the origin executes, must see it.
@@ -96,6 +125,16 @@ impl PeerDirectory {
     pub async fn until(&self, is_met: impl FnMut(&Listings) -> bool) {
         // The sender lives as long as `self`, so waiting cannot fail.
         let _ = self.listings.subscribe().wait_for(is_met).await;
+    }
+
+    /// Waits until the listings have met a condition for some time without a break.
+    pub async fn until_lasting(&self, time: Duration, is_met: impl Fn(&Listings) -> bool) {
+        loop {
+            self.until(&is_met).await;
+            if timeout(time, self.until(|listings| !is_met(listings))).await.is_err() {
+                return;
+            }
+        }
     }
 
     /// Updates the listings unless that has just been done. The peers' thread calls this after each
@@ -141,7 +180,7 @@ impl PeerDirectory {
             (engine.inspection().slot_table().owners().version, roster.lacks_quorum);
         let forwards =
             |it: &RosterEntry| engine.inspection().peer_knows(it.node, Capability::Forwarding);
-        let target_of = |group| roster.first_of(group, |it| it.is_online() && forwards(it));
+        let target_of = |group| roster.target_in(group, |it| it.is_online() && forwards(it));
         self.listings.send_if_modified(|listings| {
             let members = roster.others().map(|peer| Listing {
                 presence: presence(peer, listings.presence_of(peer.node), now.mono_ms, engine),
@@ -150,6 +189,8 @@ impl PeerDirectory {
                 node: peer.node,
                 group: peer.group.clone(),
                 address: peer.address.clone(),
+                tunnel: peer.tunnel.clone(),
+                dials_through_tunnel: peer.dials_through_tunnel,
             });
             let updated =
                 Listings { members: members.collect(), owners_version, followed, lacks_quorum };

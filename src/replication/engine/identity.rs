@@ -41,7 +41,8 @@ impl ReplicationEngine {
             return;
         }
         let reports = self.reports();
-        let is_admitted = self.view.others().all(|entry| self.peers.is_dialled(entry.node));
+        let is_dialled = |node| self.peers.get(&node).is_some_and(|it| it.outgoing_id().is_some());
+        let is_admitted = self.view.others().all(|entry| is_dialled(entry.node));
         let is_agreed = is_admitted && reports.agreed() && reports.has_all_of(self.me());
         // The members' reports follow the batches that they have kept for this node.
         let is_replaying = self.peers.values().any(|peer| !peer.has_reported_on_connection());

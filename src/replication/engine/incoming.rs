@@ -190,7 +190,7 @@ impl ReplicationEngine {
         if let Some(peer) = self.peers.get_mut(&sender.node_id()) {
             let is_remote = peer.is_remote(self.view.is_in_my_group(sender.node_id()));
             // A node with a disk reports when the batch is durable.
-            let needs_report = !is_remote && !self.identity.settings().survives;
+            let needs_report = !is_remote && !peer.is_far() && !self.identity.settings().survives;
             self.ticks.wake_by(peer.ack_batch(is_light && !needs_report, needs_report, now));
             peer.sync.fetch(gap_keys.into_iter());
             peer.note_data(now);

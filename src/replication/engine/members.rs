@@ -2,7 +2,7 @@
 
 use super::{REPLACED_AFTER_MS, ReplicationEngine};
 use crate::caller::Now;
-use crate::peers::{PeerState, QueuedKind};
+use crate::peers::{PeerState, QueuedKind, SilenceLimits};
 use crate::wire::message::ControlMessage;
 use crate::wire::{Greeting, MemberState, Packet, ViewEntry};
 use headcount_base::NodeId;
@@ -16,10 +16,17 @@ impl ReplicationEngine {
     /// Closes the connections of silent peers, because a connection across a network partition
     /// reports no error. A new connection succeeds as soon as the network is back.
     pub(super) fn close_silent_connections(&mut self, now: Now) {
-        self.peers.close_silent(self.silent_ms(), self.ticks.woke_ms(), now);
+        self.peers.review_ways(self.settings().node, self.ticks.woke_ms(), now);
+        self.peers.close_silent(self.silence_limits(), self.ticks.woke_ms(), now);
     }
 
-    /// The time of silence after which a connection is closed.
+    pub(super) fn silence_limits(&self) -> SilenceLimits {
+        let near_ms = self.silent_ms();
+        SilenceLimits { near_ms, far_ms: near_ms.max(self.settings().node_timeout_ms) }
+    }
+
+    /// The time of silence after which a peer counts as silent, and the connections of one in the
+    /// same region are closed.
     pub(super) fn silent_ms(&self) -> u64 {
         SILENT_MS_MIN.max(self.settings().node_timeout_ms / 3)
     }

@@ -8,6 +8,7 @@
 //! | job | type | used by |
 //! |---|---|---|
 //! | begin and end connections | [`Handshakes`] | the peer thread |
+//! | go round broken links | [`Tunnels`] | the peer thread |
 //! | send frames | [`Traffic`] | the peer thread |
 //! | write the journal | [`Persistence`], [`Durability`] | the disk thread |
 //! | change members and slots | [`Administration`] | CLUSTER, the shutdown |
@@ -51,6 +52,7 @@ mod votes;
 
 pub use interfaces::{
     Administration, Durability, Failover, Handles, Handshakes, Inspection, Persistence, Traffic,
+    Tunnels,
 };
 pub use roles::Roles;
 
@@ -348,7 +350,7 @@ impl ReplicationEngine {
             || self.durability().is_under_back_pressure()
             || keyspace.is_flushing()
             || keyspace.has_dirty();
-        let of_peers = || self.peers.deadline_ms(self.silent_ms(), self.ticks.woke_ms());
+        let of_peers = || self.peers.deadline_ms(self.silence_limits(), self.ticks.woke_ms());
         let roles_ms =
             self.recorder.due_ms().unwrap_or(MonoMs::NEVER).min(self.roles.review.deadline_ms());
         if is_busy {
@@ -397,6 +399,7 @@ impl ReplicationEngine {
             self.roles.succession.note_stall();
         }
         self.roles.quorum.probe_ms = None;
+        self.peers.follow_place(&self.notices.latest().place);
         if self.ticks.begin(now) {
             self.gate.note_progress(now.mono_ms);
         }
@@ -451,6 +454,7 @@ impl ReplicationEngine {
         } else {
             self.outbound.free_buffers();
         }
+        self.release_bundles(now);
         self.progress.set_encoding_bytes(self.outbound.buffer_bytes());
         self.progress
             .set_window_bytes(self.outbound.batch_log().bytes() + self.rejoining.replayed_bytes());

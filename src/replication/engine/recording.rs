@@ -118,9 +118,10 @@ impl ReplicationEngine {
         now: Now,
         call: impl FnOnce(&mut EventRecorder, &RecorderFacts<'_>) -> R,
     ) -> R {
+        let (limits, silence_ms) = (self.silence_limits(), |ms| self.ticks.silence_ms(ms, now));
         let facts_of = |(node, peer): (NodeId, &PeerState)| GroupPeer {
             node,
-            is_up: peer.is_up(),
+            is_up: peer.is_responsive(limits, silence_ms, now),
             replica: peer.replica(),
             wall_ms: peer.clock.offset.peer_ms(now),
             compared_ms: peer.sync.compared_ms(),

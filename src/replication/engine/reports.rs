@@ -5,10 +5,10 @@ use crate::absence::Side;
 use crate::anti_entropy::SecondRound;
 use crate::caller::Now;
 use crate::journal::Journal;
-use crate::peers::PeerState;
+use crate::peers::{Distance, PeerState};
 use crate::progress::Confirmed;
 use crate::wire::message::{EmptyStart, MoveProgress, SideReport, TrailingField, VersionReport};
-use crate::wire::{ReportFrames, VersionVector, vector};
+use crate::wire::{ReportFrames, Service, VersionVector, vector};
 use headcount_base::{NodeId, UnixMs};
 use headcount_store::Keyspace;
 
@@ -51,6 +51,21 @@ impl ReplicationEngine {
         if let Some(frame) = self.notices.take_changed(now) {
             self.peers.send_to_all(&frame);
         }
+    }
+
+    /// Releases the batches for other regions that have waited for long enough. Those with a limit
+    /// do not wait, because limits overrun by what is on its way.
+    pub(super) fn release_bundles(&mut self, now: Now) {
+        let are_urgent =
+            self.outbound.take_has_limits() || self.notices.latest().service == Service::Ending;
+        let (batch_log, view) = (self.outbound.batch_log(), &self.view);
+        let due_ms = self.peers.release_bundles(
+            batch_log,
+            |node| view.is_in_my_group(node),
+            are_urgent,
+            now,
+        );
+        self.ticks.wake_by(due_ms);
     }
 
     /// Sends the heartbeats, acknowledgements and version reports that are due.
@@ -215,6 +230,7 @@ impl ReplicationEngine {
         Confirmed {
             node,
             counts: self.view.is_in_my_group(node) && peer.is_connected(),
+            far_region: if let Distance::Far(region) = peer.distance { Some(region) } else { None },
             has,
             keeps,
         }

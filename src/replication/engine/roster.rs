@@ -3,7 +3,7 @@
 use super::ReplicationEngine;
 use crate::caller::Now;
 use crate::capabilities::Capability;
-use crate::peers::PeerState;
+use crate::peers::{Distance, PeerState};
 use crate::quorum::Tenure;
 use crate::roster::{Election, Roster, RosterEntry};
 use crate::wire::{Candidacy, Choice, Condition, Contact, Service};
@@ -138,17 +138,28 @@ impl ReplicationEngine {
 
     fn list_other_members(&mut self, now: Now) -> Vec<RosterEntry> {
         let (failover_ms, slot_map) = (self.failover_ms(), self.view.slot_map());
-        let is_overdue = |away_ms| self.ticks.silence_ms(away_ms, now) >= failover_ms;
+        let (limits, silence_ms) = (self.silence_limits(), |ms| self.ticks.silence_ms(ms, now));
+        let is_overdue = |away_ms| silence_ms(away_ms) >= failover_ms;
         let entry = |(node, peer): (&NodeId, &mut PeerState)| {
-            let (group, contact) = (slot_map.group_of(*node), peer.review_contact(is_overdue, now));
+            let is_responsive = peer.is_responsive(limits, silence_ms, now);
+            let (group, contact) =
+                (slot_map.group_of(*node), peer.review_contact(is_responsive, is_overdue, now));
             let entry = RosterEntry::new((*node, group), contact, peer.service(), peer.candidacy());
             RosterEntry {
                 address: peer.address().to_owned(),
                 boot_mark: peer.boot_id().mark,
+                is_near: peer.distance == Distance::Near,
+                dials_through_tunnel: peer.dials_through_tunnel(),
                 ..entry
             }
         };
-        self.peers.iter_mut().filter(|(node, _)| self.view.is_member(**node)).map(entry).collect()
+        let members = self.peers.iter_mut().filter(|(node, _)| self.view.is_member(**node));
+        let mut entries: Vec<RosterEntry> = members.map(entry).collect();
+        for entry in &mut entries {
+            let relay = self.peers.get(&entry.node).and_then(PeerState::relay);
+            entry.tunnel = relay.and_then(|relay| self.tunnel(entry.node, relay));
+        }
+        entries
     }
 
     fn publish_roster(&mut self, others: Vec<RosterEntry>, followers: usize, now: Now) {

@@ -6,6 +6,7 @@ use crate::anti_entropy::{AnswerContext, FoundStates, PreparedAnswer};
 use crate::caller::Now;
 use crate::capabilities::Capability;
 use crate::outbound::is_round_cheaper;
+use crate::peers::Source;
 use crate::wire::message::{ControlMessage, SyncQuestion, SyncReply, SyncRequest, SyncResponse};
 use crate::wire::{VersionVector, vector};
 use headcount_base::NodeId;
@@ -25,6 +26,12 @@ impl ReplicationEngine {
         // Clients are waiting, so this cannot wait for housekeeping.
         if !self.gate.is_open() && !self.has_rounds() {
             self.peers.plan_round(holds, is_in_my_group, settings, (0, now));
+        }
+        let source =
+            self.peers.choose_source((settings.node, !self.gate.is_open()), is_in_my_group, now);
+        self.notices.set_fetching(source == Source::Afar);
+        if source == Source::Region {
+            self.gate.note_progress(now.mono_ms);
         }
         self.peers.begin_round(holds, is_in_my_group, (self.gate.is_open(), settings.page), now);
     }

@@ -8,7 +8,7 @@ use crate::progress::DrainProgress;
 use crate::wire::batch::{DbKey, Deltas};
 use crate::wire::{EncodedFrame, Marks, VersionVector, vector};
 use headcount_base::{Name, Replica, Stamp, is_planted};
-use headcount_crdt::Delta;
+use headcount_crdt::{Delta, Incarnation, Kind};
 use headcount_store::{DrainExtent, DrainTarget, Drained, Keyspace};
 
 /// Size at which a batch is cut, even between keys that one command has written.
@@ -96,6 +96,15 @@ impl<'a> Draft<'a> {
     }
 }
 
+fn is_of_limit(delta: &Delta<'_>) -> bool {
+    let is_limit = |it: &Incarnation| it.collections().each().any(|(kind, _)| kind == Kind::Limit);
+    match delta {
+        Delta::Members(_, _, members) => members.kind() == Kind::Limit,
+        Delta::Key(key) => key.incarnations().iter().any(is_limit),
+        _ => false,
+    }
+}
+
 impl Outbound {
     /// Drains the store, and returns the frames of the new batches. `may` is the upper bound of
     /// this node's state. Unless `needs_states` is set, because peers or the log read them, the
@@ -125,6 +134,7 @@ impl Outbound {
             {
                 split.push((drained.db, Name::from_slice(drained.name)));
             }
+            self.has_limits |= is_of_limit(drained.delta);
             draft.add(drained);
             context.progress.set_encoding_bytes(draft.states.deltas.bytes());
             if draft.states.deltas.bytes() >= BATCH_BYTES_MAX {

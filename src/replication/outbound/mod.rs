@@ -40,6 +40,8 @@ pub(crate) struct Outbound {
     pub(crate) are_batches_held: bool,
     /// The keys that multi-key commands have changed in the latest batches.
     atomic_keys: Vec<DbKey>,
+    /// Whether the latest batches change a limit.
+    has_limits: bool,
 }
 
 impl Outbound {
@@ -111,6 +113,11 @@ impl Outbound {
     /// last call.
     pub(crate) fn take_atomic_keys(&mut self) -> Vec<DbKey> {
         std::mem::take(&mut self.atomic_keys)
+    }
+
+    /// Returns whether a batch since the last call changes a limit.
+    pub(crate) fn take_has_limits(&mut self) -> bool {
+        std::mem::take(&mut self.has_limits)
     }
 
     /// Appends a batch without baselines, and returns its frame. All of its states are marked as

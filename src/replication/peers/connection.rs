@@ -7,7 +7,7 @@ use crate::caller::{ConnectionId, Now};
 use crate::outbound::{BatchAudience, BatchLog};
 use crate::wire::message::{Ack, ControlMessage, EmptyBatches};
 use crate::wire::{EncodedFrame, Histories, Marks, Packet, PeerRefusal, ReportFrames};
-use headcount_base::{MonoMs, Replica, is_planted};
+use headcount_base::{MonoMs, NodeId, Replica, is_planted};
 use std::collections::VecDeque;
 
 /// Length of the queue at which packets of the failure detector are dropped. Later packets make up
@@ -19,17 +19,26 @@ const QUEUE_MAX: usize = 1_000;
 /// than that.
 const DUPLICATE_MS: u64 = 2_000;
 
+/// Batches of this size together gain nothing by waiting for further ones.
+const BUNDLE_BYTES: u64 = 16 << 10;
+
 /// A connection that this node dialled. The node sends on it.
 #[derive(Debug)]
 pub(crate) struct OutgoingConnection {
     connection: ConnectionId,
     /// The address that was dialled.
     address: String,
+    /// The member through which the connection runs, if it is a tunnel.
+    pub(super) relay: Option<NodeId>,
     /// Number of the next batch to send.
     next_seq: u64,
-    /// The batches up to this one are sent even if they are empty for the peer, because a heartbeat
-    /// was due or a frame has to follow them.
+    /// The batches up to this one are sent even if they are empty for the peer or could wait for a
+    /// bundle, because a heartbeat was due or a frame has to follow them.
     flushed_seq: u64,
+    /// The shortest time between two bundles of batches; 0 if batches do not wait.
+    pub(super) bundle_ms: u64,
+    /// When the last bundle was released.
+    bundled_ms: MonoMs,
     /// Whether the marks of the next batch were sent.
     is_marked: bool,
     /// Number of the last batch that was sent, 0 for none.
@@ -55,6 +64,7 @@ pub(crate) struct OutgoingConnection {
 pub(crate) struct IncomingConnection {
     connection: ConnectionId,
     replica: Replica,
+    pub(super) is_tunnelled: bool,
     /// When the connection was accepted.
     since_ms: MonoMs,
     /// Whether a frame has arrived. Before that, the peer may not know that it was admitted, and
@@ -101,6 +111,7 @@ impl IncomingConnection {
         IncomingConnection {
             connection,
             replica,
+            is_tunnelled: false,
             since_ms,
             is_used: false,
             pieces: 0,
@@ -173,8 +184,11 @@ impl OutgoingConnection {
         OutgoingConnection {
             connection,
             address: address.to_owned(),
+            relay: None,
             next_seq,
             flushed_seq: 0,
+            bundle_ms: 0,
+            bundled_ms: MonoMs::ZERO,
             is_marked: false,
             sent: 0,
             queue: VecDeque::new(),
@@ -194,6 +208,11 @@ impl OutgoingConnection {
 
     pub(crate) fn since_ms(&self) -> MonoMs {
         self.since_ms
+    }
+
+    /// The address that was dialled.
+    pub(crate) fn address(&self) -> &str {
+        &self.address
     }
 
     /// Ends the connection, and returns the address that was dialled.
@@ -221,9 +240,29 @@ impl OutgoingConnection {
         self.queue.push_back(QueuedFrame { after_seq, frame, kind: QueuedKind::Other });
     }
 
-    /// Stops holding back the empty batches up to `seq`.
-    fn flush(&mut self, seq: u64) {
+    /// Stops holding back the batches up to `seq`.
+    pub(super) fn flush(&mut self, seq: u64) {
         self.flushed_seq = self.flushed_seq.max(seq);
+    }
+
+    /// Releases the batches that wait for a bundle, if that is due or they `are_urgent`. Otherwise
+    /// returns when it is due. The first batch after a pause does not wait.
+    pub(super) fn release_bundle(
+        &mut self,
+        (batch_log, reader): (&BatchLog, BatchAudience),
+        are_urgent: bool,
+        now: Now,
+    ) -> MonoMs {
+        let (first, last) = (self.next_seq.max(self.flushed_seq + 1), batch_log.last_due(reader));
+        if self.bundle_ms == 0 || first > last {
+            return MonoMs::NEVER;
+        }
+        let due_ms = self.bundled_ms + self.bundle_ms;
+        if !are_urgent && now.mono_ms < due_ms && batch_log.sent_bytes_from(first) < BUNDLE_BYTES {
+            return due_ms;
+        }
+        (self.flushed_seq, self.bundled_ms) = (last, now.mono_ms);
+        MonoMs::NEVER
     }
 
     /// Queues a frame that contains all that earlier ones of its kind do. It takes the place of one
@@ -308,9 +347,12 @@ impl OutgoingConnection {
         (self.sent, self.next_seq, self.is_marked) = (seq, seq + 1, false);
     }
 
-    /// The last batch that is not held back for being empty.
+    /// The last batch that is neither held back for being empty, nor waits for a bundle.
     fn last_due(&self, batch_log: &BatchLog, reader: BatchAudience) -> u64 {
-        batch_log.last_due(reader).max(self.flushed_seq)
+        match self.bundle_ms {
+            0 => batch_log.last_due(reader).max(self.flushed_seq),
+            _ => batch_log.awaited(reader).max(self.flushed_seq),
+        }
     }
 
     /// Whether somebody waits for a batch that was sent, and the peer has not been told.
@@ -341,12 +383,12 @@ impl OutgoingConnection {
         self.ack_due_ms.min(self.report_due_ms)
     }
 
-    /// Queues an acknowledgement if one is due, and lets the empty batches up to `last` go with it.
-    /// It stays due while an earlier one is queued.
+    /// Queues an acknowledgement if one is due, and lets the batches up to `last` go with it. It
+    /// stays due while an earlier one is queued.
     pub(crate) fn push_ack(&mut self, ack: impl FnOnce() -> Ack, last: u64, now: Now) {
         if now.mono_ms >= self.ack_due_ms && !self.has_queued(QueuedKind::Ack) {
             self.flush(last);
-            self.ack_due_ms = MonoMs::NEVER;
+            (self.ack_due_ms, self.bundled_ms) = (MonoMs::NEVER, now.mono_ms);
             let frame = ControlMessage::Ack(ack()).to_frame();
             self.queue.push_back(QueuedFrame { after_seq: 0, frame, kind: QueuedKind::Ack });
         }

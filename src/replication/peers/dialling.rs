@@ -4,7 +4,7 @@ use super::PeerTable;
 use super::peer::PeerState;
 use crate::caller::{ConnectionId, Dial, Now};
 use crate::wire::{EncodedFrame, Greeting, ViewEntry};
-use headcount_base::NodeId;
+use headcount_base::{MonoMs, NodeId};
 use rand::rngs::SmallRng;
 use std::collections::BTreeMap;
 
@@ -55,10 +55,17 @@ impl PeerTable {
     }
 
     /// Returns the addresses to dial now. Each is returned again, with backoff, until a connection
-    /// to it is open.
-    pub(crate) fn take_dials(&mut self, now: Now) -> Vec<Dial> {
+    /// to it is open. Time before `woke_ms`, when this node was stalled, is no silence of a peer.
+    pub(crate) fn take_dials(&mut self, woke_ms: MonoMs, now: Now) -> Vec<Dial> {
         let of_nodes = &self.of_nodes;
         let due = self.dials.due(now.mono_ms, |node| is_dialled(of_nodes, node));
+        for address in &due {
+            let Some((&node, _)) = self.iter().find(|(_, it)| it.address() == address) else {
+                continue;
+            };
+            let has_relay = !self.relays_to(node, woke_ms, now).is_empty();
+            self.get_mut(&node).into_iter().for_each(|peer| peer.note_dial(has_relay));
+        }
         due.into_iter().map(|address| Dial { address }).collect()
     }
 
@@ -180,5 +187,5 @@ impl PeerTable {
 }
 
 fn is_dialled(of_nodes: &BTreeMap<NodeId, PeerState>, node: NodeId) -> bool {
-    of_nodes.get(&node).is_some_and(|peer| peer.outgoing_id().is_some())
+    of_nodes.get(&node).is_some_and(PeerState::is_dialled)
 }

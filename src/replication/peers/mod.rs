@@ -15,18 +15,21 @@ mod held_frames;
 mod member_capabilities;
 mod peer;
 mod position;
+mod regions;
 mod remote;
 mod rounds;
+mod tunnels;
 
 pub use clock_offset::ClockOffset;
 pub(crate) use connection::QueuedKind;
 pub(crate) use held_frames::{HeldFrame, HeldFrames};
 pub use member_capabilities::MemberCapabilities;
 pub(crate) use peer::{ArrivedReport, PeerState, boots_digest};
+pub(crate) use regions::{Distance, SilenceLimits, Source};
 
 use super::caller::{ConnectionId, Now};
 use super::wire::message::Parted;
-use super::wire::{EncodedFrame, HealthReport, Notice, ViewEntry};
+use super::wire::{EncodedFrame, HealthReport, Notice, Place, ViewEntry};
 use dial_scheduler::DialScheduler;
 use headcount_base::{MonoMs, Name, NodeId, Replica};
 use std::collections::BTreeMap;
@@ -47,6 +50,13 @@ pub(crate) struct PeerTable {
     closings: Vec<(ConnectionId, String)>,
     /// No round begins before this time.
     rounds_from_ms: MonoMs,
+    /// This node's own labels.
+    place: Place,
+    source: Source,
+    /// When batches that wait for other regions have to be released.
+    bundles_due_ms: MonoMs,
+    /// When a silent peer has to be reached through a tunnel.
+    ways_due_ms: MonoMs,
     counts: PeerCounts,
     capabilities: Arc<MemberCapabilities>,
 }
@@ -132,9 +142,9 @@ impl PeerTable {
         parted.collect()
     }
 
-    /// Whether a connection that this node has dialled to the peer is open.
-    pub(crate) fn is_dialled(&self, node: NodeId) -> bool {
-        self.get(&node).is_some_and(|peer| peer.outgoing_id().is_some())
+    /// Whether this node has a connection to the peer that no dial should replace.
+    fn is_dialled(&self, node: NodeId) -> bool {
+        self.get(&node).is_some_and(PeerState::is_dialled)
     }
 
     /// A handle by which commands learn what all members know.
@@ -162,7 +172,8 @@ impl PeerTable {
 
     /// Handles a peer's notice.
     pub(crate) fn noticed(&mut self, node: NodeId, notice: Notice) {
-        if let Some(peer) = self.get_mut(&node) {
+        if let Some(peer) = self.of_nodes.get_mut(&node) {
+            peer.set_distance(Distance::between(&self.place, &notice.place));
             peer.noticed(notice);
             self.publish_capabilities();
         }
@@ -201,13 +212,13 @@ impl PeerTable {
         self.values_mut().for_each(PeerState::report_soon);
     }
 
-    /// When the next acknowledgement, dial or closing of a silent connection is due (monotonic ms).
-    /// The arguments are those of [`PeerTable::close_silent`].
-    pub(crate) fn deadline_ms(&self, silent_ms: u64, woke_ms: MonoMs) -> MonoMs {
-        let of_peer =
-            |peer: &PeerState| peer.ack_due_ms().min(peer.silent_at_ms(silent_ms, woke_ms));
+    /// When the next acknowledgement, bundle, dial, tunnel or closing of a silent connection is due
+    /// (monotonic ms). The arguments are those of [`PeerTable::close_silent`].
+    pub(crate) fn deadline_ms(&self, limits: SilenceLimits, woke_ms: MonoMs) -> MonoMs {
+        let of_peer = |peer: &PeerState| peer.ack_due_ms().min(peer.silent_at_ms(limits, woke_ms));
         self.values()
             .map(of_peer)
+            .chain([self.bundles_due_ms, self.ways_due_ms])
             .fold(self.dials.next_ms(|node| self.is_dialled(node)), MonoMs::min)
     }
 
@@ -292,11 +303,11 @@ impl PeerTable {
         }
     }
 
-    /// Closes the connections of peers that were silent for longer than `silent_ms`. Time before
+    /// Closes the connections of peers that were silent for longer than their limit. Time before
     /// `woke_ms`, when this node itself was stalled, does not count.
-    pub(crate) fn close_silent(&mut self, silent_ms: u64, woke_ms: MonoMs, now: Now) {
+    pub(crate) fn close_silent(&mut self, limits: SilenceLimits, woke_ms: MonoMs, now: Now) {
         let connections: Vec<ConnectionId> =
-            self.values_mut().flat_map(|peer| peer.take_silent(silent_ms, woke_ms, now)).collect();
+            self.values_mut().flat_map(|peer| peer.take_silent(limits, woke_ms, now)).collect();
         self.close(connections, SILENT);
     }
 

@@ -2,6 +2,7 @@
 
 mod catching_up;
 mod contact;
+mod detour;
 mod sending;
 mod standings;
 mod status;
@@ -10,6 +11,7 @@ use super::clocks::PeerClock;
 use super::connection::{IncomingConnection, OutgoingConnection};
 use super::freshness::Freshness;
 use super::position::PeerPosition;
+use super::regions::Distance;
 use super::remote::OwedReports;
 use crate::anti_entropy::{AnswerContext, PeerSync, PreparedAnswer};
 use crate::caller::{ConnectionId, Now};
@@ -20,6 +22,7 @@ use crate::wire::{
     BootId, Candidacy, ClientAddress, DepartureReport, Greeting, HealthReport, Marks, Notice,
     PeerRefusal, Place, Service, VersionVector, ViewEntry, vector,
 };
+use detour::Detour;
 use headcount_base::{MonoMs, NodeId, Replica};
 use headcount_store::Keyspace;
 use standings::Standings;
@@ -36,6 +39,10 @@ pub(crate) struct PeerState {
     clients: ClientAddress,
     /// The peer's labels, by the latest notice of any of its boots.
     pub(crate) place: Place,
+    pub(crate) distance: Distance,
+    /// Whether the peer is loading, and has begun to pull its data from another region.
+    pub(super) fetches_from_afar: bool,
+    detour: Detour,
     /// Whether the peer serves clients; `None` until its current boot has sent a notice.
     service: Option<Service>,
     candidacy: Option<Candidacy>,
@@ -248,6 +255,7 @@ impl PeerState {
     ) -> Option<ConnectionId> {
         let next_seq = self.position.resume(delivered);
         let old = self.out.replace(OutgoingConnection::new(connection, address, next_seq, now));
+        self.detour.note_opened();
         // Questions on the old connection may not have arrived.
         self.sync.interrupt();
         self.held_mut().into_iter().for_each(|held| held.is_asked = false);
@@ -278,6 +286,9 @@ impl PeerState {
         if out.is_some() || incoming.is_some() {
             self.sync.interrupt();
         }
+        if out.as_ref().is_some_and(|out| out.relay.is_some()) {
+            self.detour.note_broken();
+        }
         out.map(OutgoingConnection::into_address)
     }
 
@@ -298,37 +309,6 @@ impl PeerState {
     pub(crate) fn discard_report(&mut self) {
         (self.version_report, self.has_reported_collected) = (None, false);
         self.position.discard_durable();
-    }
-
-    /// The earliest time at which [`PeerState::take_silent`] can return a connection.
-    pub(crate) fn silent_at_ms(&self, silent_ms: u64, woke_ms: MonoMs) -> MonoMs {
-        let out = self.out.iter().map(OutgoingConnection::since_ms);
-        let since_ms = out.chain(self.incoming.iter().map(IncomingConnection::since_ms)).min();
-        since_ms
-            .map_or(MonoMs::NEVER, |it| it.max(self.last_sign_ms()).max(woke_ms) + silent_ms + 1)
-    }
-
-    /// Detaches and returns the connections on which the peer was silent for longer than
-    /// `silent_ms`. Time before `woke_ms`, when this node itself was stalled, does not count.
-    pub(crate) fn take_silent(
-        &mut self,
-        silent_ms: u64,
-        woke_ms: MonoMs,
-        now: Now,
-    ) -> Vec<ConnectionId> {
-        let heard_ms = self.last_sign_ms().max(woke_ms);
-        let is_silent = |since_ms: MonoMs| now.mono_ms.since(heard_ms.max(since_ms)) > silent_ms;
-        let out = self.out.take_if(|out| is_silent(out.since_ms()));
-        let incoming = self.incoming.take_if(|incoming| is_silent(incoming.since_ms()));
-        let connections: Vec<ConnectionId> = out
-            .map(|out| out.connection())
-            .into_iter()
-            .chain(incoming.map(|old| old.connection()))
-            .collect();
-        if !connections.is_empty() {
-            self.sync.interrupt();
-        }
-        connections
     }
 }
 
@@ -370,6 +350,7 @@ impl PeerState {
     /// whose epoch is `epoch`.
     pub(crate) fn acknowledged(&mut self, ack: &Ack, epoch: u32, now: Now) -> bool {
         self.clock.offset.note(ack, now);
+        self.detour.unheard_ms = ack.echo_age_ms;
         ack.epoch == epoch && self.position.acknowledged(ack)
     }
 
@@ -428,6 +409,7 @@ impl PeerState {
     pub(super) fn noticed(&mut self, notice: Notice) {
         (self.service, self.clients) = (Some(notice.service), notice.clients);
         (self.capabilities, self.place) = (notice.capabilities, notice.place);
+        self.fetches_from_afar = notice.fetches_from_afar;
         self.note_candidacy(notice.candidacy);
     }
 

@@ -2,7 +2,8 @@
 //!
 //! A report has an entry for every node. If each node sent one to all others whenever it had more,
 //! its traffic would grow with the square of the number of nodes. Other groups need these reports
-//! only to collect garbage, which can wait. So they get theirs in turn, a few in each second.
+//! only to collect garbage, which can wait. So they get theirs in turn, a few in each second. Peers
+//! in other regions get one in each second, and more only while they wait for a confirmation.
 
 use super::{PeerState, PeerTable};
 use crate::caller::Now;
@@ -88,8 +89,9 @@ impl PeerTable {
     ) {
         for (node, peer) in self.iter_mut() {
             let held = peer.replica().and_then(|it| certain.get(&it)).copied().unwrap_or(0);
+            let is_prompt = !peer.is_far() || exchange || peer.owed.requested.is_some();
             let is_awaited = peer.owed.requested.take_if(|seq| *seq <= held).is_some();
-            if is_awaited && exchange || !peer.is_remote(is_in_my_group(*node)) {
+            if is_awaited && exchange || is_prompt && !peer.is_remote(is_in_my_group(*node)) {
                 peer.report_soon();
             }
         }

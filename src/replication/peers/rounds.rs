@@ -1,7 +1,7 @@
 //! Schedules the anti-entropy rounds with all peers, and handles their results.
 
-use super::PeerTable;
 use super::peer::{ArrivedReport, PeerState};
+use super::{PeerTable, Source};
 use crate::caller::Now;
 use crate::capabilities::Capability;
 use crate::settings::{PageSize, ReplicationSettings};
@@ -31,7 +31,11 @@ impl PeerTable {
         if self.are_syncing() || now.mono_ms < self.rounds_from_ms || !self.has_rounds(is_serving) {
             return;
         }
-        let candidates = || self.iter().filter(|(node, _)| !is_pressing || is_in_my_group(**node));
+        let is_candidate = |(node, peer): &(&NodeId, &PeerState)| match is_in_my_group(**node) {
+            true => self.source != Source::Region || !peer.is_far_source(),
+            false => !is_pressing,
+        };
+        let candidates = || self.iter().filter(is_candidate);
         // A round would bring again what is on its way, or what a suspended round has brought.
         let replayed_ms = candidates().filter_map(|(_, peer)| peer.replayed_ms()).max();
         let is_replaying = replayed_ms.is_some_and(|at_ms| now.mono_ms < at_ms + REPLAY_PAUSE_MS);
@@ -46,11 +50,8 @@ impl PeerTable {
         let due =
             candidates().filter(|(node, it)| it.is_round_due(is_serving) && may_begin(**node, it));
         let rank = |it: &PeerState| {
-            (
-                Reverse(it.sync.suspension()),
-                it.sync.last_round_ms(),
-                it.service() == Service::Loading,
-            )
+            let is_loading = it.service() == Service::Loading;
+            (Reverse(it.sync.suspension()), it.sync.last_round_ms(), is_loading, it.is_far())
         };
         let Some(first) = due.min_by_key(|(_, peer)| rank(peer)).map(|(node, _)| *node) else {
             return;
@@ -108,7 +109,7 @@ impl PeerTable {
     /// A peer that has writes which no batch will bring here is asked on each connection, and
     /// then every `sync_interval_ms`.
     /// Otherwise nothing is known to be missing, and a round only scrubs. Peers of this node's
-    /// group come first, because only they have its keys.
+    /// group come first, because only they have its keys. Missing writes are fetched nearby first.
     pub(crate) fn plan_round(
         &mut self,
         holds: &VersionVector,
@@ -126,8 +127,9 @@ impl PeerTable {
                 && self.has_missed_writes(peer, holds, now)
         };
         let wanted = self.iter().filter(|(_, peer)| peer.is_up() && (scrubs || is_wanted(peer)));
-        let first =
-            wanted.min_by_key(|(node, it)| (!is_in_my_group(**node), it.sync.last_round_ms()));
+        let first = wanted.min_by_key(|(node, it)| {
+            (!is_in_my_group(**node), !scrubs && it.is_far(), it.sync.last_round_ms())
+        });
         if let Some(peer) = first.map(|(node, _)| *node).and_then(|node| self.get_mut(&node)) {
             peer.sync.request_round();
         }

@@ -5,7 +5,7 @@ mod election;
 
 pub(crate) use election::Election;
 
-use crate::wire::{Candidacy, Choice, Claim, Condition, Contact, Merit, Service};
+use crate::wire::{Candidacy, Choice, Claim, Condition, Contact, Merit, Service, Tunnel};
 use headcount_base::NodeId;
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -34,6 +34,12 @@ pub struct RosterEntry {
     /// own entry has neither.
     pub address: String,
     pub boot_mark: u64,
+    /// Whether the member is in this node's region.
+    pub(crate) is_near: bool,
+    /// The tunnel through which this node reaches the member, if it needs one.
+    pub tunnel: Option<Tunnel>,
+    /// Whether the member reaches this node through a tunnel.
+    pub dials_through_tunnel: bool,
     pub contact: Contact,
     pub service: Service,
     /// `replica-priority`.
@@ -77,6 +83,9 @@ impl RosterEntry {
             group: group.to_owned(),
             address: String::new(),
             boot_mark: 0,
+            is_near: false,
+            tunnel: None,
+            dials_through_tunnel: false,
             contact,
             service,
             priority,
@@ -169,6 +178,18 @@ impl Roster {
             let by_seniority = self.of_group(group).any(RosterEntry::is_of_earlier_release);
             Some(best(usable.filter_map(RosterEntry::candidate), by_seniority)?.node)
         })
+    }
+
+    /// The node of a group that executes what this node forwards: the best usable one in this
+    /// node's region, or else of all. One that is cut off or refuses writes is not preferred.
+    pub fn target_in(
+        &self,
+        group: &str,
+        is_usable: impl Fn(&RosterEntry) -> bool,
+    ) -> Option<NodeId> {
+        let is_near = |it: &RosterEntry| it.is_near && it.condition() < Some(Condition::DiskFails);
+        self.first_of(group, |it| is_near(it) && is_usable(it))
+            .or_else(|| self.first_of(group, is_usable))
     }
 
     /// The node to which the primary of a group can hand over: `wanted`, or the best one.

@@ -40,6 +40,12 @@ impl ServiceNotices {
         self.notice.place = place;
     }
 
+    /// Records whether this node fetches the data for its region.
+    pub(crate) fn set_fetching(&mut self, fetches_from_afar: bool) {
+        self.is_due |= self.notice.fetches_from_afar != fetches_from_afar;
+        self.notice.fetches_from_afar = fetches_from_afar;
+    }
+
     /// Records that the node is about to stop serving clients because it shuts down.
     pub fn end_service(&mut self) {
         self.notice.service = Service::Ending;

@@ -15,6 +15,8 @@
 //! The frame number enters the checksum by xor, so a frame is compressed and its payload
 //! checksummed once for all connections.
 
+use super::bundles::BundleReader;
+use super::message::KIND_BUNDLE;
 use super::short_frames::History;
 use bytes::{Buf, Bytes, BytesMut};
 
@@ -63,6 +65,11 @@ impl EncodedFrame {
             }
             None => EncodedFrame::with_checksum(kind, 0, Bytes::copy_from_slice(payload)),
         }
+    }
+
+    /// Encodes a message that compression would not make smaller.
+    pub(super) fn uncompressed(kind: u8, payload: Vec<u8>) -> EncodedFrame {
+        EncodedFrame::with_checksum(kind, 0, payload.into())
     }
 
     fn with_checksum(kind: u8, flags: u8, payload: Bytes) -> EncodedFrame {
@@ -179,6 +186,7 @@ pub struct FrameReader {
     limit_bytes: usize,
     expected: u32,
     history: History,
+    bundle: BundleReader,
     error: Option<FrameError>,
 }
 
@@ -199,6 +207,7 @@ impl FrameReader {
             limit_bytes,
             expected: 0,
             history: History::default(),
+            bundle: BundleReader::default(),
             error: None,
         }
     }
@@ -228,9 +237,16 @@ impl FrameReader {
         if let Some(error) = self.error {
             return Err(error);
         }
-        let read = self.read();
-        if let Ok(Some(frame)) = &read {
-            self.history.note(frame.kind, &frame.payload);
+        if let Some(frame) = self.bundle.next_frame() {
+            return Ok(Some(frame));
+        }
+        let mut read = self.read();
+        match &read {
+            Ok(Some(frame)) if frame.kind == KIND_BUNDLE => {
+                read = self.bundle.open(&frame.payload).map(Some);
+            }
+            Ok(Some(frame)) => self.history.note(frame.kind, &frame.payload),
+            _ => {}
         }
         self.error = read.as_ref().err().copied();
         read

@@ -10,12 +10,14 @@
 //!
 //! A node that forwards the commands of its clients opens a forwarding *link* instead. A *session*
 //! serves the same purpose for one client (see `compat` in the crate `peer`). A node that is too
-//! busy for heartbeats opens a connection for keepalives.
+//! busy for heartbeats opens a connection for keepalives. One that cannot reach a member asks a
+//! third one for a *tunnel*.
 //!
 //! | sender | frame | content |
 //! |---|---|---|
 //! | dialler | Link, Session or Busy | the dialler's node id, authenticated |
-//! | acceptor | Admitted | nothing, authenticated. Link frames, RESP or keepalives follow |
+//! | or dialler | Tunnel | the dialler's node id and boot, and the target's node id, authenticated |
+//! | acceptor | Admitted | nothing, authenticated. Link frames, RESP, keepalives or the tunnel follow |
 //!
 //! An authenticated message carries an HMAC-SHA-256, keyed by `cluster-secret`, over the frame's
 //! kind, both nonces and the message. So a proof cannot be replayed on another connection or by the
@@ -59,6 +61,7 @@ mod kind {
     pub(crate) const ADMITTED: u8 = 0xF6;
     pub(crate) const LINK: u8 = 0xF7;
     pub(crate) const BUSY: u8 = 0xF8;
+    pub(crate) const TUNNEL: u8 = 0xF9;
 }
 
 /// Why a handshake has failed.
@@ -101,6 +104,9 @@ pub struct Forwarder {
     /// Whether the connection is a link for all clients of a thread, or a session for one.
     #[serde(skip)]
     pub is_link: bool,
+    /// Whether the connection has reached its acceptor through a tunnel.
+    #[serde(skip)]
+    pub is_tunnelled: bool,
 }
 
 impl DialPurpose for Forwarder {
@@ -116,6 +122,21 @@ pub struct BusyNode(pub NodeId);
 impl DialPurpose for BusyNode {
     fn kind(&self) -> u8 {
         kind::BUSY
+    }
+}
+
+/// The dialler wants the acceptor to connect it with another member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TunnelRequest {
+    /// The dialler's node id, and the random mark of its boot.
+    pub origin: NodeId,
+    pub boot_mark: u64,
+    pub target: NodeId,
+}
+
+impl DialPurpose for TunnelRequest {
+    fn kind(&self) -> u8 {
+        kind::TUNNEL
     }
 }
 
@@ -172,7 +193,8 @@ impl<P: DialPurpose> HandshakeClient<P> {
 }
 
 impl Challenged {
-    /// Reads the acceptor's reply to the proof of a [`Forwarder`] or [`BusyNode`].
+    /// Reads the acceptor's reply to the proof of a [`Forwarder`], [`BusyNode`] or
+    /// [`TunnelRequest`].
     ///
     /// # Errors
     /// The acceptor has refused this node, or its reply is invalid. The caller closes the
@@ -243,7 +265,7 @@ impl Greeted {
     pub fn forwarder(self, frame: &PeerFrame) -> Result<(Forwarder, EncodedFrame), Rejected> {
         let is_link = frame.kind == kind::LINK;
         let node = self.verify(if is_link { kind::LINK } else { kind::SESSION }, frame)?;
-        Ok((Forwarder { node, is_link }, self.0.prove(kind::ADMITTED, &())))
+        Ok((Forwarder { node, is_link, is_tunnelled: false }, self.0.prove(kind::ADMITTED, &())))
     }
 
     /// Whether the dialler wants to send keepalives.
@@ -257,6 +279,20 @@ impl Greeted {
     /// As for [`Greeted::forwarder`].
     pub fn busy_node(self, frame: &PeerFrame) -> Result<(BusyNode, EncodedFrame), Rejected> {
         Ok((self.verify(kind::BUSY, frame)?, self.0.prove(kind::ADMITTED, &())))
+    }
+
+    /// Whether the dialler wants a tunnel.
+    pub fn is_tunnel(frame: &PeerFrame) -> bool {
+        frame.kind == kind::TUNNEL
+    }
+
+    /// Verifies the proof of a dialler that wants a tunnel, and returns its request with the reply
+    /// to send once the tunnel is open.
+    ///
+    /// # Errors
+    /// As for [`Greeted::forwarder`].
+    pub fn tunnel(self, frame: &PeerFrame) -> Result<(TunnelRequest, EncodedFrame), Rejected> {
+        Ok((self.verify(kind::TUNNEL, frame)?, self.0.prove(kind::ADMITTED, &())))
     }
 
     fn verify<T: DeserializeOwned>(&self, kind: u8, frame: &PeerFrame) -> Result<T, Rejected> {

@@ -26,6 +26,9 @@ pub const KIND_POSTS: u8 = 4;
 pub const KIND_ENVELOPES: u8 = 5;
 /// Frame kind: [`EmptyBatches`]. Only nodes with `Capability::QuietGroups` are sent one.
 pub const KIND_EMPTY_BATCHES: u8 = 6;
+/// Frame kind: several small frames (`bundles`), which the reader takes apart. Only nodes with
+/// `Capability::Bundles` are sent one.
+pub const KIND_BUNDLE: u8 = 7;
 
 /// A control message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -2,9 +2,13 @@
 //! packets. docs/design/messages.md lists them.
 
 pub mod batch;
+mod batch_start;
+mod bundles;
 mod candidacy;
+mod deflate;
 mod departures;
 mod frame;
+mod frame_writer;
 mod greeting;
 pub mod handshake;
 mod health_report;
@@ -26,6 +30,7 @@ mod single_server_packet;
 mod standing;
 mod synced_message;
 pub mod transfer;
+mod tunnel;
 pub(crate) mod vector;
 
 pub use candidacy::Contact;
@@ -33,6 +38,7 @@ pub(crate) use candidacy::{Candidacy, Choice, Claim, Condition, Merit};
 pub(crate) use departures::{DepartureReport, Departures, Electorate, Removal, Voters};
 pub(crate) use frame::decompress;
 pub use frame::{EncodedFrame, FrameError, FrameReader, HEADER_BYTES, PeerFrame};
+pub use frame_writer::FrameWriter;
 pub(crate) use greeting::{Awaiting, Away};
 pub use greeting::{ClientAddress, Greeting, KnownBatchLog, PeerRefusal, RemovalNotice, Resume};
 pub use health_report::{
@@ -55,8 +61,8 @@ pub(crate) use recorder_message::{
     FeedCursor, FeedEntries, FeedPage, FeedQuery, Fitness, Parcel, PollAnswer, RecorderMessage,
 };
 pub use shared_settings::{SharedSettings, UserDigest, UserDigests};
-pub use short_frames::FrameWriter;
 pub use single_server_packet::{SingleServerMessage, SingleServerPacket};
 pub(crate) use standing::{Consent, Standing};
 pub(crate) use synced_message::{SyncedAnswer, SyncedMessage};
+pub use tunnel::Tunnel;
 pub(crate) use vector::VersionVector;

@@ -86,7 +86,11 @@ impl History {
     }
 
     /// Returns the short form of a frame that has this header, if there is one.
-    fn shorten(&self, frame: &EncodedFrame, header: &[u8; HEADER_BYTES]) -> Option<Bytes> {
+    pub(super) fn shorten(
+        &self,
+        frame: &EncodedFrame,
+        header: &[u8; HEADER_BYTES],
+    ) -> Option<Bytes> {
         let history = self
             .of(frame.kind())
             .filter(|it| !it.is_empty() && frame.len() <= PAYLOAD_BYTES_MAX)?;
@@ -97,30 +101,5 @@ impl History {
             if len < LENGTH_FOLLOWS.into() { &[low] } else { &[LENGTH_FOLLOWS, low, high] };
         let checksum = &header[HEADER_BYTES - CHECKSUM_BYTES..];
         Some([&[MAGIC | frame.kind()], checksum, length, &block[..len]].concat().into())
-    }
-}
-
-/// Numbers and encodes the frames of one connection.
-#[derive(Debug, Default)]
-pub struct FrameWriter {
-    /// Whether to write short frames. The peer must have `Capability::ShortFrames`.
-    pub shortens: bool,
-    number: u32,
-    history: History,
-}
-
-impl FrameWriter {
-    /// Returns the next frame in two pieces, of which the second may be empty.
-    pub fn write(&mut self, frame: &EncodedFrame) -> [Bytes; 2] {
-        let (header, mut short) = (frame.header(self.number), None);
-        self.number = self.number.wrapping_add(1);
-        if !frame.is_compressed() {
-            short = self.shortens.then(|| self.history.shorten(frame, &header)).flatten();
-            self.history.note(frame.kind(), frame.payload());
-        }
-        match short {
-            Some(short) => [short, Bytes::new()],
-            None => [Bytes::copy_from_slice(&header), frame.payload().clone()],
-        }
     }
 }

@@ -10,13 +10,16 @@ use crate::link::{Channel, ChannelEvent};
 use headcount_command::AwaitConfirmed;
 use headcount_command::request::forwarding::Part;
 use headcount_command::request::merge::integers;
-use headcount_node::Unblock;
 use headcount_node::clients::flag;
+use headcount_node::{Confirmation, Unblock};
+use headcount_replication::Copies;
 use std::rc::Rc;
 use std::time::Instant;
 
 /// How long after the timeout the answer of another node is still awaited.
 const LATE_MS: u64 = 500;
+/// How long a client waits for its writes to reach the node that has replaced their target.
+const HAND_OVER_MS: u64 = 1_000;
 
 impl Connection<'_> {
     /// Waits until enough nodes have confirmed this connection's writes, and replies with their
@@ -59,6 +62,26 @@ impl Connection<'_> {
             });
         }
         self.send().await
+    }
+
+    /// Waits until the target of the `next` channel has what the client has written on its `former`
+    /// one, so that the client goes on seeing its own writes. A node of the client's region
+    /// replaces a far one as soon as it serves, and may be half a round trip behind.
+    pub(super) async fn await_hand_over(
+        &mut self,
+        former: &Rc<Channel>,
+        next: &Channel,
+    ) -> Result<(), End> {
+        let nodes = former.link.target.zip(next.link.target).filter(|(one, other)| one != other);
+        let online = nodes.zip(self.shared.node.cluster.as_ref()).map(|(nodes, cluster)| {
+            cluster.directory.read(|listings| listings.online_beside(nodes.into()))
+        });
+        if let Some(online @ 2..) = online.filter(|_| former.is_open()) {
+            let what = Confirmation::InMemory { count: online - 1, copies: Copies::Nodes };
+            let wait = AwaitConfirmed { what, timeout_ms: HAND_OVER_MS, silent: false };
+            self.ask_confirmed(former, wait, &mut None).await?;
+        }
+        Ok(())
     }
 
     /// Stops asking targets that are lost or no longer the primary, if WAIT has reported on them

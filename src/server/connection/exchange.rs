@@ -29,6 +29,9 @@ pub(super) struct Handle {
     pub(crate) writes: Writes,
     /// Whether the last writes were sent there because the target was this group's primary.
     pub(crate) was_primary: bool,
+    /// The index of the group for which the target has executed writes, until another node of that
+    /// group takes its place.
+    pub(crate) wrote_for: Option<usize>,
 }
 
 /// Whether a target has executed writes of the client.
@@ -98,7 +101,22 @@ impl Connection<'_> {
             Some(link) if !part.calls_functions && !part.is_mixed => Ok(self.channel_on(&link)),
             _ => Box::pin(self.reach(owners, &part, self.shared.links.begin_search())).await?,
         };
+        if let Ok(channel) = &state
+            && let Some(former) = self.take_former_channel(part.group, channel)
+        {
+            Box::pin(self.await_hand_over(&former, channel)).await?;
+        }
         Ok(Exchange { part, next: 0, state, retries: Retries::default(), ticket: None })
+    }
+
+    /// Returns, once, the channel on which the client has written to a group before `channel` took
+    /// its place.
+    fn take_former_channel(&mut self, group: usize, channel: &Channel) -> Option<Rc<Channel>> {
+        let is_former =
+            |it: &&mut Handle| it.wrote_for == Some(group) && it.channel.id != channel.id;
+        let former = self.handles.iter_mut().find(is_former)?;
+        former.wrote_for = None;
+        Some(former.channel.clone())
     }
 
     /// Why a request has been forwarded too often.
@@ -213,6 +231,7 @@ impl Connection<'_> {
             channel: channel.clone(),
             writes: Writes::None,
             was_primary: false,
+            wrote_for: None,
         });
         channel
     }
@@ -254,6 +273,8 @@ impl Connection<'_> {
             if let Some(handle) = handle {
                 handle.writes = Writes::Unreported;
                 handle.was_primary = part.group == Owners::OWN_PRIMARY;
+                let is_own = matches!(part.group, Owners::OWN_GROUP | Owners::OWN_PRIMARY);
+                handle.wrote_for = Some(part.group).filter(|_| !is_own);
             }
         }
     }

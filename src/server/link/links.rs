@@ -9,6 +9,7 @@ use headcount_node::{Cluster, Listing, Listings, Node, Presence};
 use headcount_peer::{PeerThread, open_link};
 use headcount_replication::Owners;
 use headcount_replication::forwarding::{ChannelEnd, SearchStep, TargetSearch, TargetState};
+use headcount_replication::handshake::Forwarder;
 use std::cell::RefCell;
 use std::io;
 use std::rc::Rc;
@@ -27,16 +28,29 @@ pub(crate) struct Links {
     node: Arc<Node>,
     /// Executes requests on this node.
     executor: Executor,
-    /// Each link with the presence that its target had. A node that serves clients again, for
-    /// example after a restart, gets a new link.
-    links: RefCell<Vec<(Option<Presence>, Rc<ForwardingLink>)>>,
+    /// Each link with the way that led to its target. A node that serves clients again, for
+    /// example after a restart, gets a new link, and so does one that is reached in another way.
+    links: RefCell<Vec<(Option<Way>, Rc<ForwardingLink>)>>,
     tasks: RefCell<JoinSet<()>>,
+}
+
+/// How another node is reached.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Way {
+    presence: Presence,
+    relay: Option<NodeId>,
+}
+
+impl Way {
+    fn to(target: &Listing) -> Way {
+        Way { presence: target.presence, relay: target.relay() }
+    }
 }
 
 /// The result of looking up a group's target in the directory.
 enum TargetChoice {
     ThisNode,
-    Target(Listing),
+    Target(Box<Listing>),
     None(TargetState),
 }
 
@@ -62,7 +76,7 @@ impl Links {
                 Owners::OWN_PRIMARY => listings.online(cluster.primary.followed()?)?,
                 _ => listings.target(owners.name(group), origin)?,
             };
-            self.known(Some(target.node), Some(target.presence))
+            self.known(Some(target.node), Some(Way::to(target)))
         });
         link.filter(|link| link.is_open())
     }
@@ -89,7 +103,7 @@ impl Links {
             };
             let link = match choice {
                 TargetChoice::ThisNode => Some(self.own()),
-                TargetChoice::Target(target) => Some(self.to(target)),
+                TargetChoice::Target(target) => Some(self.to(*target)),
                 TargetChoice::None(_) => None,
             };
             if let Some(link) = link {
@@ -145,10 +159,14 @@ impl Links {
         all.into_iter().map(|(node, link)| (node, link.filter(|link| link.is_open()))).collect()
     }
 
-    /// Executes what the node `origin` forwards on a link, until the link ends or the failure
-    /// detector declares that node down. Its blocked requests must not pop elements for nobody.
-    pub(crate) async fn serve(&self, origin: NodeId, stream: impl Duplex + 'static) {
-        let Some(cluster) = &self.node.cluster else { return };
+    /// Executes what another node forwards on a link, until the link ends, its way is broken, or
+    /// that node is down. Its blocked requests must not pop elements for nobody.
+    pub(crate) async fn serve(&self, forwarder: Forwarder, stream: impl Duplex + 'static) {
+        let (Some(cluster), origin) = (&self.node.cluster, forwarder.node) else { return };
+        let is_bypassed = |listings: &Listings| {
+            !forwarder.is_tunnelled
+                && listings.member(origin).is_some_and(|it| it.dials_through_tunnel)
+        };
         cluster.directory.note_used();
         let is_down = |listings: &Listings| listings.presence_of(origin) == Some(Presence::Down);
         let goes_down = async {
@@ -159,6 +177,7 @@ impl Links {
         let reason = tokio::select! {
             error = target.run(stream) => error,
             () = goes_down => io::Error::other("it is down"),
+            () = cluster.directory.until_lasting(recovery(&self.node), is_bypassed) => broken_way(),
         };
         tracing::debug!("The link from node {origin:08x} has ended: {reason}");
     }
@@ -168,18 +187,13 @@ impl Links {
     }
 
     fn to(&self, target: Listing) -> Rc<ForwardingLink> {
-        let known = self.known(Some(target.node), Some(target.presence));
+        let known = self.known(Some(target.node), Some(Way::to(&target)));
         known.unwrap_or_else(|| self.connect(target))
     }
 
-    fn known(
-        &self,
-        target: Option<NodeId>,
-        presence: Option<Presence>,
-    ) -> Option<Rc<ForwardingLink>> {
+    fn known(&self, target: Option<NodeId>, way: Option<Way>) -> Option<Rc<ForwardingLink>> {
         let links = self.links.borrow();
-        let mut usable =
-            links.iter().filter(|(known, link)| *known == presence && !link.is_closed());
+        let mut usable = links.iter().filter(|(known, link)| *known == way && !link.is_closed());
         usable.find(|(_, link)| link.target == target).map(|(_, link)| link.clone())
     }
 
@@ -200,16 +214,22 @@ impl Links {
     fn connect(&self, target: Listing) -> Rc<ForwardingLink> {
         let (link, node) = (ForwardingLink::new(Some(target.node)), self.node.clone());
         let running = link.clone();
-        self.spawn(Some(target.presence), link, async move {
+        self.spawn(Some(Way::to(&target)), link, async move {
             let Some(cluster) = &node.cluster else { return };
             let is_over = |listings: &Listings| match listings.presence_of(target.node) {
                 Some(Presence::Offline { .. }) => !running.is_open(),
                 presence => presence != Some(target.presence),
             };
+            // A link through a tunnel that is no longer needed still works, and may have requests.
+            let is_bypassed = |listings: &Listings| {
+                let relay = listings.member(target.node).and_then(Listing::relay);
+                relay.is_some() && relay != target.relay()
+            };
             let reason = tokio::select! {
                 biased;
                 error = run_remote(&running, &node, &target) => error,
                 () = cluster.directory.until(is_over) => io::Error::other("it is down"),
+                () = cluster.directory.until_lasting(recovery(&node), is_bypassed) => broken_way(),
             };
             tracing::debug!("The link to node {:08x} has ended: {reason}", target.node);
         })
@@ -218,13 +238,13 @@ impl Links {
     /// Runs the task of a link, and closes the link when that ends.
     fn spawn(
         &self,
-        presence: Option<Presence>,
+        way: Option<Way>,
         link: Rc<ForwardingLink>,
         task: impl Future<Output = ()> + 'static,
     ) -> Rc<ForwardingLink> {
         let (mut links, mut tasks) = (self.links.borrow_mut(), self.tasks.borrow_mut());
         links.retain(|(_, link)| !link.is_closed());
-        links.push((presence, link.clone()));
+        links.push((way, link.clone()));
         while tasks.try_join_next().is_some() {}
         let closer = LinkCloseGuard(link.clone());
         tasks.spawn_local(async move {
@@ -244,8 +264,18 @@ impl Drop for LinkCloseGuard {
     }
 }
 
+/// How long a link outlives its way. The way may only have stalled, and its requests would end with
+/// an unknown outcome.
+fn recovery(node: &Node) -> Duration {
+    Duration::from_millis(u64::from(node.config().cluster_node_timeout_ms) / 2)
+}
+
+fn broken_way() -> io::Error {
+    io::Error::other("the node is now reached through a tunnel")
+}
+
 async fn run_remote(link: &ForwardingLink, node: &Arc<Node>, target: &Listing) -> io::Error {
-    match open_link(node, &target.address).await {
+    match open_link(node, &target.address, target.tunnel.as_ref()).await {
         Ok(Some(stream)) => link.run(stream).await,
         Ok(None) => {
             let executor = compat::executor(node.clone(), target.address.clone());
@@ -278,7 +308,7 @@ fn choose(
         Presence::Online { .. } | Presence::Down => None,
     };
     let read = |listings: &Listings| match listings.target(group, origin) {
-        Some(target) => TargetChoice::Target(target.clone()),
+        Some(target) => TargetChoice::Target(Box::new(target.clone())),
         None => match listings.of_group(group).filter_map(offline_since).max() {
             Some(since_ms) => TargetChoice::None(TargetState::Offline { since_ms }),
             None => TargetChoice::None(TargetState::Down),
@@ -296,7 +326,7 @@ fn choose(
 /// at the other end of its own link.
 fn choose_primary(cluster: &Cluster) -> TargetChoice {
     let Some(node) = cluster.primary.followed() else { return TargetChoice::ThisNode };
-    let listing = cluster.directory.read(|listings| listings.online(node).cloned());
+    let listing = cluster.directory.read(|listings| listings.online(node).cloned().map(Box::new));
     listing.map_or(TargetChoice::None(TargetState::Unusable), TargetChoice::Target)
 }
 

@@ -372,7 +372,7 @@ impl SimulatedCluster {
                 });
                 let Some(frame) = frame else { break };
                 connection.writer.shortens = true;
-                let bytes = connection.writer.write(&frame).concat();
+                let bytes = connection.encode([&frame]);
                 // The frame counts as memory of the process.
                 process.run(|_, _| drop(frame));
                 self.totals.peer_bytes += bytes.len() as u64;

@@ -1,6 +1,7 @@
 //! A connection between two nodes, with a fixed delay and bandwidth.
 
-use headcount_replication::{FrameReader, FrameWriter};
+use headcount_replication::{EncodedFrame, FrameReader, FrameWriter};
+use headcount_testkit::engines::encode;
 use std::collections::VecDeque;
 
 /// 4 Mbit/s, so that catching up takes seconds although there is little data.
@@ -46,6 +47,11 @@ impl Connection {
 
     pub fn has_room(&self) -> bool {
         self.buffered_bytes < BUFFER_BYTES
+    }
+
+    /// Returns the bytes of frames that are written together.
+    pub fn encode<'f>(&mut self, frames: impl IntoIterator<Item = &'f EncodedFrame>) -> Vec<u8> {
+        encode(&mut self.writer, frames)
     }
 
     pub fn send(&mut self, frame: &[u8], now_ms: u64) {

@@ -211,7 +211,7 @@ impl World {
             self.connections.iter_mut().filter(|(_, it)| it.from == at)
         {
             while let Some(frame) = engine.traffic().next_frame(*connection_id) {
-                let bytes = connection.writer.write(&frame).concat();
+                let bytes = connection.encode([&frame]);
                 connection.send(&bytes, now_ms);
             }
         }

@@ -1,13 +1,14 @@
 //! The life cycle of connections: dialling, the handshake, frames and closing.
 
 use super::excuses::says_too_little;
-use super::network::{End, GIVE_UP_MS, Sent, Side};
-use super::node::index_of;
+use super::network::{End, GIVE_UP_MS, Relay, Sent, Side};
+use super::node::{Process, index_of};
 use super::plan::NodeIndex;
 use super::world::{Event, World};
+use headcount_base::NodeId;
 use headcount_replication::batch::split_batch;
 use headcount_replication::message::{EmptyBatches, KIND_BATCH, KIND_EMPTY_BATCHES};
-use headcount_replication::{ConnectionId, PeerFrame, PeerRefusal};
+use headcount_replication::{ConnectionId, Greeting, Now, PeerFrame, PeerRefusal, Resume, Tunnel};
 
 /// Time after which an unanswered connection attempt fails.
 const DIAL_MS: u64 = 2_000;
@@ -19,7 +20,38 @@ const FRAME_BYTES_MAX: usize = 100_000;
 const CONTROL: u8 = 1;
 
 impl World<'_> {
-    pub fn dial(&mut self, index: NodeIndex, address: &str) {
+    /// Begins the connections that a node's engine asks for.
+    pub fn dial_all(&mut self, index: NodeIndex) {
+        let now = self.now(index);
+        let Some(process) = &mut self.nodes[index].process else { return };
+        let dials = process.engine.handshakes().dials(now);
+        let has_tunnels = !self.plan.setting.regions.is_empty();
+        let tunnels = if has_tunnels { process.engine.tunnels().due(now) } else { Vec::new() };
+        dials.iter().for_each(|dial| self.dial(index, &dial.address, None));
+        tunnels.into_iter().for_each(|tunnel| self.ask_relay(index, tunnel));
+    }
+
+    /// Asks a node for a tunnel. Its answer takes no time.
+    fn ask_relay(&mut self, index: NodeIndex, tunnel: Tunnel) {
+        let node = index_of(&tunnel.relay_address).expect("the address of a node");
+        let (now, is_reached) =
+            (self.now(node), !self.is_paused(node) && !self.network.is_cut(index, node));
+        let relay =
+            self.nodes[node].process.as_mut().filter(|_| is_reached).and_then(|it| {
+                it.engine.tunnels().address_for(tunnel.request, now).map(|_| it.number)
+            });
+        match (relay, &mut self.nodes[index].process) {
+            (Some(process), _) => {
+                self.note(|| format!("node {index} tunnels through node {node}"));
+                let address = tunnel.address.clone();
+                self.dial(index, &address, Some(Relay { node, process, tunnel }));
+            }
+            (None, Some(process)) => process.engine.tunnels().failed(&tunnel),
+            (None, None) => {}
+        }
+    }
+
+    fn dial(&mut self, index: NodeIndex, address: &str, relay: Option<Relay>) {
         let now = self.now(index);
         let is_leaving = self.nodes[index].is_gone;
         let Some(process) = self.nodes[index].process.as_mut().filter(|_| !is_leaving) else {
@@ -32,6 +64,7 @@ impl World<'_> {
         let (greeting, number) = (process.engine.handshakes().greeting(), process.number);
         let dialler = (index, number);
         let connection_id = self.network.dial(dialler, acceptor, address, greeting, self.now_ms);
+        self.network.connections.entry(connection_id).and_modify(|it| it.relay = relay);
         let delay_ms = self.network.delay_ms();
         self.at(self.now_ms + delay_ms, Event::Knock(connection_id));
     }
@@ -43,10 +76,13 @@ impl World<'_> {
         if connection.dialler_end == End::Closed {
             return self.drop_connection(connection_id);
         }
-        if self.network.is_cut(from, to) || self.network.is_cut(to, from) {
+        if [Side::Dialler, Side::Acceptor]
+            .iter()
+            .any(|it| self.network.is_cut_from(connection_id, *it))
+        {
             return self.wait(connection_id, connection.dialled_ms, Event::Knock(connection_id));
         }
-        let greeting = connection.greeting.clone();
+        let (greeting, is_tunnel) = (connection.greeting.clone(), connection.relay.is_some());
         let (now, now_ms) = (self.now(to), self.now_ms);
         let delay_ms = self.network.delay_ms();
         // A node that is leaving accepts no connections.
@@ -55,11 +91,11 @@ impl World<'_> {
             return self.fail_dial(connection_id);
         };
         let mine = process.engine.handshakes().greeting();
-        let answer = process
-            .engine
-            .handshakes()
-            .accept(connection_id, greeting, now)
-            .map(|resume| (mine, resume));
+        let answer = match is_tunnel {
+            true => process.engine.tunnels().accept(connection_id, greeting, now),
+            false => process.engine.handshakes().accept(connection_id, greeting, now),
+        };
+        let answer = answer.map(|resume| (mine, resume));
         let number = process.number;
         self.note(|| format!("node {to} answers {from} on connection {connection_id}: {answer:?}"));
         if let Some(connection) = self.network.connections.get_mut(&connection_id) {
@@ -82,11 +118,15 @@ impl World<'_> {
         if connection.dialler_end == End::Closed {
             return;
         }
-        if self.network.is_cut(to, from) {
+        if self.network.is_cut_from(connection_id, Side::Acceptor) {
             return self.wait(connection_id, connection.dialled_ms, Event::Answer(connection_id));
         }
         let (address, answer) = (connection.address.clone(), connection.answer.clone());
         let (now, number) = (self.now(from), connection.dialler_process);
+        let tunnel = connection.relay.as_ref().map(|relay| relay.tunnel.clone());
+        if tunnel.is_some() && !matches!(answer, Some(Ok(_))) {
+            return self.fail_dial(connection_id);
+        }
         let Some(process) = &mut self.nodes[from].process else { return };
         if process.number != number {
             return;
@@ -96,8 +136,7 @@ impl World<'_> {
                 let other =
                     self.network.connections.get(&connection_id).and_then(|it| it.acceptor_process);
                 let other = other.map(|other| (other, peer.incarnation));
-                let opened =
-                    process.engine.handshakes().opened(connection_id, &address, peer, resume, now);
+                let opened = process.open(connection_id, (&address, tunnel), (peer, resume), now);
                 let drain = process.engine.handles().progress.ticket();
                 if other.is_some_and(|it| opened.is_ok() && self.survival.met(number, it, drain)) {
                     self.note_late_meeting(from, to);
@@ -133,6 +172,12 @@ impl World<'_> {
         let process = connection.acceptor_process;
         let is_due = connection.flights.front().is_some_and(|f| f.arrives_ms <= self.now_ms);
         if connection.acceptor_end != End::Open || !is_due {
+            return Ok(());
+        }
+        if let Some(Relay { node, process, .. }) = connection.relay
+            && self.nodes[node].process.as_ref().is_none_or(|it| it.number != process)
+        {
+            self.reset(connection_id);
             return Ok(());
         }
         let Some(bytes) = self.network.arrive(connection_id, self.now_ms) else {
@@ -254,8 +299,16 @@ impl World<'_> {
     fn send_all(&mut self, index: NodeIndex, connection_id: ConnectionId) {
         while self.network.has_room(connection_id) {
             let Some(process) = &mut self.nodes[index].process else { return };
-            let Some(frame) = process.engine.traffic().next_frame(connection_id) else { return };
-            match self.network.send(connection_id, &frame, self.now_ms) {
+            let Some(connection) = self.network.connections.get_mut(&connection_id) else { return };
+            let mut traffic = process.engine.traffic();
+            connection.writer.bundles =
+                traffic.takes_bundles(NodeId::new(connection.acceptor as u32 + 1));
+            let frames = std::iter::from_fn(|| traffic.next_frame(connection_id));
+            let frames = Vec::from_iter(frames.take(if connection.writer.bundles { 8 } else { 1 }));
+            if frames.is_empty() {
+                return;
+            }
+            match self.network.send(connection_id, &frames, self.now_ms) {
                 Sent::ArrivesAt(at_ms) => self.at(at_ms, Event::Arrive(connection_id)),
                 Sent::Reset => return self.reset(connection_id),
             }
@@ -280,7 +333,7 @@ impl World<'_> {
             return;
         }
         let (node, process) = (connection.node(side), connection.process(side));
-        let address = connection.address.clone();
+        let (address, relay) = (connection.address.clone(), connection.relay.clone());
         let last_ms = connection.last_arrival_ms().max(now_ms);
         let at_ms = match side {
             Side::Dialler => last_ms,
@@ -295,9 +348,7 @@ impl World<'_> {
             match (was, side) {
                 (End::Open, _) => running.engine.handshakes().closed(connection_id, now),
                 // The connection attempt has failed.
-                (_, Side::Dialler) => {
-                    running.engine.handshakes().refused(&running.keyspace, &address, None, now);
-                }
+                (_, Side::Dialler) => running.fail_dial(&address, relay, now),
                 _ => {}
             }
         }
@@ -310,8 +361,8 @@ impl World<'_> {
         if *connection.end(side) == End::Closed {
             return self.network.tidy(connection_id);
         }
-        let (node, other) = (connection.node(side), connection.node(side.other()));
-        if self.network.is_cut(other, node) {
+        let node = connection.node(side);
+        if self.network.is_cut_from(connection_id, side.other()) {
             return self.at(self.now_ms + RETRY_MS, Event::HangUp(connection_id, side));
         }
         self.close(connection_id, side);
@@ -340,7 +391,7 @@ impl World<'_> {
     fn fail_dial(&mut self, connection_id: ConnectionId) {
         let Some(connection) = self.network.connections.get_mut(&connection_id) else { return };
         let (node, address) = (connection.dialler, connection.address.clone());
-        let number = connection.dialler_process;
+        let (number, relay) = (connection.dialler_process, connection.relay.clone());
         connection.dialler_end = End::Closed;
         if connection.acceptor_end == End::Open {
             self.at(self.now_ms + RETRY_MS, Event::HangUp(connection_id, Side::Acceptor));
@@ -351,12 +402,36 @@ impl World<'_> {
         if let Some(process) = &mut self.nodes[node].process
             && process.number == number
         {
-            process.engine.handshakes().refused(&process.keyspace, &address, None, now);
+            process.fail_dial(&address, relay, now);
         }
         self.follow_up(node);
     }
 
     fn drop_connection(&mut self, connection_id: ConnectionId) {
         self.network.connections.remove(&connection_id);
+    }
+}
+
+impl Process {
+    /// Reports a connection that was dialled at an address, or through a tunnel.
+    fn open(
+        &mut self,
+        connection_id: ConnectionId,
+        (address, tunnel): (&str, Option<Tunnel>),
+        (peer, resume): (Greeting, Resume),
+        now: Now,
+    ) -> Result<(), PeerRefusal> {
+        let Some(tunnel) = tunnel else {
+            return self.engine.handshakes().opened(connection_id, address, peer, resume, now);
+        };
+        let opened = self.engine.tunnels().opened(connection_id, &tunnel, (peer, resume), now);
+        opened.inspect_err(|_| self.engine.tunnels().failed(&tunnel))
+    }
+
+    fn fail_dial(&mut self, address: &str, relay: Option<Relay>, now: Now) {
+        match relay {
+            Some(relay) => self.engine.tunnels().failed(&relay.tunnel),
+            None => self.engine.handshakes().refused(&self.keyspace, address, None, now),
+        }
     }
 }

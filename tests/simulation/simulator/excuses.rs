@@ -9,7 +9,7 @@ use super::reading::state;
 use super::types::witnessed;
 use super::world::{Boot, World};
 use headcount_base::NodeId;
-use headcount_replication::{PeerRefusal, PeerStatus, Status};
+use headcount_replication::{Copies, PeerRefusal, PeerStatus, Status};
 use std::collections::BTreeSet;
 
 /// The events of one key that a limit allows to be missing.
@@ -427,7 +427,8 @@ impl World<'_> {
         if view_agreed && sync_rounds > 0 && peers.len() + 1 >= self.plan.setting.nodes {
             self.survival.note_met_all(node);
             let boot = &mut self.boots[process.number];
-            let is_shared = |drain: &u64| boot.progress.kept_by(*drain) == peers.len();
+            let is_shared =
+                |drain: &u64| boot.progress.kept_by(*drain, Copies::Nodes) == peers.len();
             let shared = (boot.shared_drains[0]..=boot.progress.begun()).rfind(is_shared);
             if !self.history.is_returned(process.number) {
                 boot.shared_drains =

@@ -2,9 +2,10 @@
 //! at all.
 
 use super::plan::{NodeIndex, Setting};
+use crate::engines::encode;
 use crate::random::Random;
 use headcount_replication::{
-    ConnectionId, EncodedFrame, FrameReader, Greeting, PeerRefusal, Resume,
+    ConnectionId, EncodedFrame, FrameReader, FrameWriter, Greeting, PeerRefusal, Resume, Tunnel,
 };
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -36,6 +37,7 @@ pub struct Connection {
     pub dialler: NodeIndex,
     pub acceptor: NodeIndex,
     pub address: String,
+    pub relay: Option<Relay>,
     /// The boots at the two ends.
     pub dialler_process: usize,
     pub acceptor_process: Option<usize>,
@@ -49,12 +51,20 @@ pub struct Connection {
     /// The size of these frames together.
     flight_bytes: usize,
     pub reader: FrameReader,
-    frames: u32,
+    pub writer: FrameWriter,
     buffered_bytes: usize,
     last_arrival_ms: u64,
     /// Time since which the next frame has been unable to get through.
     pub stuck_since_ms: Option<u64>,
     random: Random,
+}
+
+/// The third node through which a connection runs, and its boot.
+#[derive(Clone)]
+pub struct Relay {
+    pub node: NodeIndex,
+    pub process: usize,
+    pub tunnel: Tunnel,
 }
 
 /// A frame in transit.
@@ -79,6 +89,8 @@ pub struct Network {
     pub loss_permille: u32,
     pub mangle_permille: u32,
     delay_ms: (u64, u64),
+    regions: Vec<u64>,
+    far_ms: u64,
     buffer_bytes: usize,
     random: Random,
     seed: u64,
@@ -94,6 +106,8 @@ impl Network {
             loss_permille: 0,
             mangle_permille: 0,
             delay_ms: setting.delay_ms,
+            regions: setting.regions.clone(),
+            far_ms: setting.far_ms,
             buffer_bytes: setting.buffer_bytes,
             random: Random::new(seed, 2),
             seed,
@@ -107,6 +121,12 @@ impl Network {
 
     pub fn is_cut(&self, from: NodeIndex, to: NodeIndex) -> bool {
         self.cuts.contains(&(from, to))
+    }
+
+    /// Whether what one side of a connection sends does not get through.
+    pub fn is_cut_from(&self, connection_id: ConnectionId, side: Side) -> bool {
+        let hops = self.connections.get(&connection_id).map(|it| it.hops_from(side));
+        hops.into_iter().flatten().any(|hop| self.cuts.contains(&hop))
     }
 
     pub fn heal(&mut self) {
@@ -147,6 +167,7 @@ impl Network {
             dialler,
             acceptor,
             address: address.to_owned(),
+            relay: None,
             dialler_process,
             acceptor_process: None,
             dialler_end: End::Waiting,
@@ -157,7 +178,7 @@ impl Network {
             flights: VecDeque::new(),
             flight_bytes: 0,
             reader: FrameReader::new(FRAME_BYTES_MAX),
-            frames: 0,
+            writer: FrameWriter::default(),
             buffered_bytes: 0,
             last_arrival_ms: now_ms,
             stuck_since_ms: None,
@@ -169,24 +190,32 @@ impl Network {
 
     /// Whether the dialler's socket has room for another frame.
     pub fn has_room(&mut self, connection_id: ConnectionId) -> bool {
+        let is_acknowledged = !self.is_cut_from(connection_id, Side::Acceptor);
         let Some(connection) = self.connections.get_mut(&connection_id) else { return false };
         // Without an acknowledgement the sender has to keep a frame in its buffer, even if it has
         // arrived.
-        if !self.cuts.contains(&(connection.acceptor, connection.dialler)) {
+        if is_acknowledged {
             connection.buffered_bytes = connection.flight_bytes;
         }
         connection.dialler_end == End::Open && connection.buffered_bytes < self.buffer_bytes
     }
 
-    /// Sends a frame.
-    pub fn send(&mut self, connection_id: ConnectionId, frame: &EncodedFrame, now_ms: u64) -> Sent {
+    /// Sends frames that are written together.
+    pub fn send(
+        &mut self,
+        connection_id: ConnectionId,
+        frames: &[EncodedFrame],
+        now_ms: u64,
+    ) -> Sent {
         let Some(connection) = self.connections.get_mut(&connection_id) else { return Sent::Reset };
         let way = (connection.dialler, connection.acceptor);
-        let bytes = frame.encode(connection.frames);
-        connection.frames += 1;
+        let bytes = encode(&mut connection.writer, frames);
+        let is_far = |(from, to): &(usize, usize)| self.regions.get(*from) != self.regions.get(*to);
+        let far_hops = connection.hops_from(Side::Dialler).filter(is_far).count() as u64;
         connection.buffered_bytes += bytes.len();
         let random = &mut connection.random;
-        let mut delay_ms = random.between(self.delay_ms.0, self.delay_ms.1);
+        let mut delay_ms =
+            random.between(self.delay_ms.0, self.delay_ms.1) + far_hops * self.far_ms;
         if let Some(bytes_per_ms) = self.bytes_per_ms.get(&way) {
             delay_ms += bytes.len() as u64 / bytes_per_ms;
         }
@@ -205,9 +234,9 @@ impl Network {
 
     /// Takes the next frame out of the acceptor's socket, unless the path is cut.
     pub fn arrive(&mut self, connection_id: ConnectionId, now_ms: u64) -> Option<Vec<u8>> {
+        let is_cut = self.is_cut_from(connection_id, Side::Dialler);
         let connection = self.connections.get_mut(&connection_id)?;
-        let (from, to) = (connection.dialler, connection.acceptor);
-        if self.cuts.contains(&(from, to)) {
+        if is_cut {
             connection.stuck_since_ms.get_or_insert(now_ms);
             return None;
         }
@@ -285,6 +314,13 @@ impl Connection {
             Side::Dialler => Some(self.dialler_process),
             Side::Acceptor => self.acceptor_process,
         }
+    }
+
+    /// The links that what one side sends has to pass.
+    fn hops_from(&self, side: Side) -> impl Iterator<Item = (NodeIndex, NodeIndex)> + use<> {
+        let (from, to) = (self.node(side), self.node(side.other()));
+        let relay = self.relay.as_ref().map(|relay| relay.node);
+        [(from, relay.unwrap_or(to))].into_iter().chain(relay.map(|relay| (relay, to)))
     }
 
     fn is_over(&self) -> bool {

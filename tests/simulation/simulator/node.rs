@@ -10,7 +10,7 @@ use crate::random::Random;
 use headcount_base::planted::{self, Bug};
 use headcount_base::{MonoMs, Replica, UnixMs};
 use headcount_log::LogIdentity;
-use headcount_replication::{Now, PageSize, ReplicationEngine, ReplicationSettings};
+use headcount_replication::{Now, PageSize, Place, ReplicationEngine, ReplicationSettings};
 use headcount_store::{ChangeHistory, Keyspace};
 
 /// Unix time at which runs begin, in milliseconds.
@@ -140,6 +140,8 @@ impl Node {
         let incarnation = if memory.is_some() { 0 } else { now.wall_ms.get() };
         let mut engine =
             ReplicationEngine::new(settings(setting, replica, incarnation), random.next(), now);
+        let region = setting.regions.get(self.index).map(u64::to_string).unwrap_or_default();
+        engine.notices_mut().set_place(Place { region, ..Place::default() });
         if setting.durable {
             engine.persistence().keep_journal();
         }

@@ -23,6 +23,11 @@ pub struct Setting {
     pub nodes: usize,
     /// The group of each node, as an index into `GROUPS`.
     pub groups: Vec<usize>,
+    /// The region of each node; empty if the nodes have none. Only nodes with regions open tunnels,
+    /// so that the other runs have links which stay broken, as with earlier releases.
+    pub regions: Vec<u64>,
+    /// What the network takes between two regions beyond its usual delay.
+    pub far_ms: u64,
     /// Offset of each node's wall clock from virtual time, in milliseconds.
     pub skew_ms: Vec<i64>,
     /// Virtual time at which each node starts. With different times, nodes do their periodic work,

@@ -32,6 +32,8 @@ pub struct Profile {
     pub notes_max: usize,
     /// Number of groups that divide the keys.
     pub groups: usize,
+    /// Whether the nodes are in up to three regions, and links stay cut for long enough to tunnel.
+    pub has_regions: bool,
 }
 
 /// The relative weight of each kind of fault.
@@ -152,6 +154,7 @@ impl Profile {
         window_bytes: [0, 500, LARGE_WINDOW_BYTES, LARGE_WINDOW_BYTES],
         notes_max: 1_000,
         groups: 1,
+        has_regions: false,
     };
 
     pub fn plan(&self, seed: u64) -> Plan {
@@ -193,7 +196,11 @@ impl Profile {
         let slow = random.chance(200);
         let mut starts = Random::new(seed, 3);
         let mut start_ms = || if seed.is_multiple_of(2) { 0 } else { starts.below(1_000) };
+        let mut places = Random::new(seed, 4);
+        let labelled = if self.has_regions { super::world::NODES_MAX } else { 0 };
         Setting {
+            regions: (0..labelled).map(|_| places.below(3)).collect(),
+            far_ms: places.between(5, 120),
             nodes: random.between(self.nodes.0, self.nodes.1) as usize,
             groups: (0..super::world::NODES_MAX).map(|node| node % self.groups).collect(),
             skew_ms: (0..super::world::NODES_MAX).map(|_| skew(random)).collect(),
@@ -307,7 +314,9 @@ impl Drawn {
         if self.random.chance(500) {
             self.fault(from_ms, Fault::Cut { from: to, to: from });
         }
-        self.fault(to_ms, Fault::Heal);
+        let more_ms =
+            if self.setting.regions.is_empty() { 0 } else { 2 * (to_ms - from_ms) + 1_000 };
+        self.fault(to_ms + more_ms, Fault::Heal);
     }
 
     fn split(&mut self, from_ms: u64, to_ms: u64) {

@@ -267,3 +267,16 @@ pub const ABSENCES_AND_REMOVALS: Profile = Profile {
 
 /// The commands of [`TYPES`] during long absences.
 pub const ABSENCES_OF_TYPES: Profile = Profile { mix: TYPES.mix, commands: (40, 80), ..ABSENCES };
+
+/// Nodes in several regions, whose links are often cut.
+pub const REGIONS: Profile = Profile {
+    has_regions: true,
+    trouble: Troubles { cut: 40, pause: 3, ..Troubles::ALL },
+    troubles: (1, 5),
+    span_ms: (3_000, 8_000),
+    ..Profile::ALL
+};
+
+/// The same while keys move.
+pub const REGIONS_AND_MOVES: Profile =
+    Profile { has_regions: true, trouble: Troubles { cut: 30, ..MOVES.trouble }, ..MOVES };

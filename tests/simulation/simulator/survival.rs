@@ -12,6 +12,7 @@ use super::plan::NodeIndex;
 use super::reading::state;
 use super::types::witnessed;
 use super::world::{Boot, World};
+use headcount_replication::Copies;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
@@ -321,7 +322,7 @@ impl World<'_> {
         let is_cut_short = self.history.has_returned(id)
             && (self.memories[boot.memory - 1].is_lost
                 || self.losses_since(id).any(|at_ms| at_ms < boot.fetched_ms));
-        boot.progress.kept_by(origin.drain) > self.losses_since(id).count()
+        boot.progress.kept_by(origin.drain, Copies::Nodes) > self.losses_since(id).count()
             && !(is_cut_short && self.tolerance.allows(Allowance::LostInRejoin))
     }
 

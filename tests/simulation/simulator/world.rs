@@ -17,7 +17,7 @@ use super::survival::Survival;
 use super::types::visible_value;
 use headcount_base::{NodeId, Tag};
 use headcount_crdt::Key;
-use headcount_replication::{ConnectionId, DrainProgress, Now};
+use headcount_replication::{ConnectionId, Copies, DrainProgress, Now};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use xxhash_rust::xxh3::Xxh3Default;
@@ -302,10 +302,7 @@ impl<'p> World<'p> {
             process.keyspace.tokens().measure(now.wall_ms.get());
         }
         process.engine.tick(&process.keyspace, now);
-        let dials = process.engine.handshakes().dials(now);
-        for dial in dials {
-            self.dial(index, &dial.address);
-        }
+        self.dial_all(index);
         if is_due {
             self.look_for_unmet_nodes(index);
         }
@@ -473,7 +470,7 @@ fn first_incarnation(
         history.of(key_id).any(|(_, event)| event.cleared_deadlines.contains(&cleared));
     // The count alone is not enough, because it includes nodes that have left since.
     let progress = &boots[origin.process].progress;
-    let is_confirmed = progress.confirmed_by(origin.drain) + 1 >= members.len()
+    let is_confirmed = progress.confirmed_by(origin.drain, Copies::Nodes) + 1 >= members.len()
         && !members.iter().any(|member| progress.lacks(NodeId::new(*member), origin.drain));
     if is_cleared || !has_passed(&deadline) {
         // Members that lack the latest deadline may have dropped the incarnation by an earlier one.

@@ -10,7 +10,7 @@ use crate::simulator::plan::{Fault, NodeIndex, Plan, Setting};
 use crate::simulator::runner::fix_hash_seed;
 use crate::simulator::world::World;
 use headcount_base::key_slot;
-use headcount_replication::SlotPhase;
+use headcount_replication::{Copies, SlotPhase};
 use headcount_store::{KeyRef, MemberDeadline, Missing, Mode};
 
 const KEYS: [&str; 2] = ["first", "second"];
@@ -168,7 +168,8 @@ impl Run<'_> {
         let durable = if matches!(fault, Fault::Kill { .. }) { progress.durable() } else { 0 };
         let read_by_all = self.read_by_all();
         for write in self.writes.iter_mut().skip(read_by_all) {
-            let is_kept = write.drain <= durable || progress.confirmed_by(write.drain) > 0;
+            let is_kept =
+                write.drain <= durable || progress.confirmed_by(write.drain, Copies::Nodes) > 0;
             write.is_lost |= write.process == process.number && !is_kept;
         }
         self.world.fault(fault)
@@ -177,7 +178,7 @@ impl Run<'_> {
     fn remove(&mut self, node: NodeIndex, on: NodeIndex) -> Result<(), String> {
         let process = self.world.nodes[node].process.as_ref().ok_or("the node is down")?;
         let (progress, incarnation) = (process.engine.handles().progress, process.incarnation);
-        let is_kept = |drain: &u64| progress.confirmed_by(*drain) > 0;
+        let is_kept = |drain: &u64| progress.confirmed_by(*drain, Copies::Nodes) > 0;
         let kept_drain = (0..progress.ticket()).rfind(is_kept).unwrap_or(0);
         self.removed = Some(Removed { node, process: process.number, incarnation, kept_drain });
         self.world.fault(Fault::Split { side: 1 << node })?;

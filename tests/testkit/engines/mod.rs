@@ -5,8 +5,8 @@ pub mod mesh;
 use headcount_base::{MonoMs, NodeId, UnixMs};
 use headcount_crdt::Key;
 use headcount_replication::{
-    ConnectionId, EncodedFrame, FrameReader, Now, PeerRefusal, ReplicaState, ReplicationEngine,
-    ReplicationSettings,
+    ConnectionId, EncodedFrame, FrameReader, FrameWriter, Now, PeerRefusal, ReplicaState,
+    ReplicationEngine, ReplicationSettings,
 };
 use headcount_store::{ChangeHistory, KeyRef, Keyspace, Mode};
 
@@ -169,6 +169,19 @@ pub fn hand_over_one(from: &mut Node, to: &mut Node, connection: ConnectionId, m
     let frame = from.engine.traffic().next_frame(connection);
     frame.iter().for_each(|frame| deliver(frame, to, connection, ms));
     frame.is_some()
+}
+
+/// Returns the bytes of frames that are written together.
+pub fn encode<'f>(
+    writer: &mut FrameWriter,
+    frames: impl IntoIterator<Item = &'f EncodedFrame>,
+) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    for frame in frames {
+        writer.push(frame, &mut |piece| bytes.extend_from_slice(&piece));
+    }
+    writer.flush(&mut |piece| bytes.extend_from_slice(&piece));
+    bytes
 }
 
 /// Delivers a frame that was sent on `connection`.

@@ -36,7 +36,7 @@ impl Handshakes<'_> {
             return Vec::new();
         }
         let (dials, postponed): (Vec<Dial>, Vec<Dial>) =
-            (self.engine.peers.take_dials(now).into_iter())
+            (self.engine.peers.take_dials(self.engine.ticks.woke_ms(), now).into_iter())
                 .partition(|dial| self.engine.identity.may_dial(&dial.address, now));
         for dial in postponed {
             self.not_reached(&dial.address, now);
@@ -153,6 +153,7 @@ impl Handshakes<'_> {
     ) {
         self.not_reached(address, now);
         match refusal {
+            None => self.engine.peers.note_unreachable(address),
             Some(PeerRefusal::Myself) => self.engine.peers.remove_address(address),
             // The peers run, so this node need not serve its old data.
             Some(PeerRefusal::OnProbation) => self.engine.gate.note_progress(now.mono_ms),

@@ -11,6 +11,7 @@ mod handshakes;
 mod inspection;
 mod persistence;
 mod traffic;
+mod tunnels;
 
 pub use administration::Administration;
 pub use durability::Durability;
@@ -20,3 +21,4 @@ pub use handshakes::Handshakes;
 pub use inspection::Inspection;
 pub use persistence::Persistence;
 pub use traffic::Traffic;
+pub use tunnels::Tunnels;

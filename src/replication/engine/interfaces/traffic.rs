@@ -50,6 +50,18 @@ impl Traffic<'_> {
         frame
     }
 
+    /// Whether the frames for a peer are to be written in bundles.
+    pub fn takes_bundles(&self, node: NodeId) -> bool {
+        self.peers.get(&node).is_some_and(PeerState::takes_bundles)
+    }
+
+    /// Lets the batches for a peer go without waiting for their bundle, because a frame that
+    /// bypasses the engine is about to be sent. A published message may announce these writes.
+    pub fn hurry(&mut self, node: NodeId) {
+        let last = self.outbound.batch_log().last();
+        self.peers.get_mut(&node).into_iter().for_each(|peer| peer.hurry(last));
+    }
+
     /// Iterates over the connections for which [`Traffic::next_frame`] may have a frame.
     pub fn connections_with_frames(&self) -> impl Iterator<Item = ConnectionId> {
         self.peers.iter().filter_map(|(node, peer)| self.connection_with_frames(*node, peer))

@@ -74,6 +74,11 @@ impl PeerState {
         self.sync.compared_ms() >= Some(self.loaded_ms)
     }
 
+    /// Whether a round with the peer has begun or ended since [`PeerState::note_loaded`].
+    pub(crate) fn was_asked(&self) -> bool {
+        self.sync.last_round_ms() > self.loaded_ms
+    }
+
     /// Whether a node that `holds` these batches has all that the peer had at its first report.
     pub(crate) fn is_covered_by(&self, holds: &VersionVector) -> bool {
         self.first_bound.as_ref().is_some_and(|bound| vector::covers(holds, bound))

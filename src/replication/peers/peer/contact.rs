@@ -2,6 +2,8 @@
 
 use super::PeerState;
 use crate::caller::{ConnectionId, Now};
+use crate::peers::SilenceLimits;
+use crate::peers::connection::{IncomingConnection, OutgoingConnection};
 use crate::wire::{Candidacy, Claim, Contact, Service};
 use headcount_base::MonoMs;
 
@@ -9,6 +11,17 @@ impl PeerState {
     /// How long the peer has been silent.
     pub(crate) fn away_ms(&self, now: Now) -> u64 {
         now.mono_ms.since(self.last_sign_ms())
+    }
+
+    /// Whether the peer is up and, if it is far, was heard within the time for which a near one may
+    /// be silent. `silence_ms` tells how much of an absence this node has witnessed.
+    pub(crate) fn is_responsive(
+        &self,
+        limits: SilenceLimits,
+        silence_ms: impl Fn(u64) -> u64,
+        now: Now,
+    ) -> bool {
+        self.is_up() && (!self.is_far() || silence_ms(self.away_ms(now)) <= limits.near_ms)
     }
 
     pub(crate) fn note_keepalive(&mut self, now: Now) {
@@ -42,10 +55,15 @@ impl PeerState {
         self.candidacy = candidacy;
     }
 
-    /// Returns the contact with the peer. `is_overdue` judges the length of a silence. A peer that
-    /// is lost does not come back by a stall of this node.
-    pub(crate) fn review_contact(&mut self, is_overdue: impl Fn(u64) -> bool, now: Now) -> Contact {
-        if self.is_up() {
+    /// Returns the contact with the peer, which `is_responsive` or not. `is_overdue` judges the
+    /// length of a silence. A peer that is lost does not come back by a stall of this node.
+    pub(crate) fn review_contact(
+        &mut self,
+        is_responsive: bool,
+        is_overdue: impl Fn(u64) -> bool,
+        now: Now,
+    ) -> Contact {
+        if is_responsive {
             self.reached_ms = Some(self.last_sign_ms());
             return Contact::Connected;
         }
@@ -66,5 +84,37 @@ impl PeerState {
         self.out.as_ref().is_some_and(|it| {
             it.connection() == connection && it.since_ms() + for_ms <= now.mono_ms
         })
+    }
+
+    /// The earliest time at which [`PeerState::take_silent`] can return a connection.
+    pub(crate) fn silent_at_ms(&self, limits: SilenceLimits, woke_ms: MonoMs) -> MonoMs {
+        let out = self.out.iter().map(OutgoingConnection::since_ms);
+        let since_ms = out.chain(self.incoming.iter().map(IncomingConnection::since_ms)).min();
+        since_ms.map_or(MonoMs::NEVER, |it| {
+            it.max(self.last_sign_ms()).max(woke_ms) + limits.of(self) + 1
+        })
+    }
+
+    /// Detaches and returns the connections on which the peer was silent for longer than its
+    /// limit. Time before `woke_ms`, when this node itself was stalled, does not count.
+    pub(crate) fn take_silent(
+        &mut self,
+        limits: SilenceLimits,
+        woke_ms: MonoMs,
+        now: Now,
+    ) -> Vec<ConnectionId> {
+        let (heard_ms, silent_ms) = (self.last_sign_ms().max(woke_ms), limits.of(self));
+        let is_silent = |since_ms: MonoMs| now.mono_ms.since(heard_ms.max(since_ms)) > silent_ms;
+        let out = self.out.take_if(|out| is_silent(out.since_ms()));
+        let incoming = self.incoming.take_if(|incoming| is_silent(incoming.since_ms()));
+        let connections: Vec<ConnectionId> = out
+            .map(|out| out.connection())
+            .into_iter()
+            .chain(incoming.map(|old| old.connection()))
+            .collect();
+        if !connections.is_empty() {
+            self.sync.interrupt();
+        }
+        connections
     }
 }

@@ -5,6 +5,7 @@ use crate::caller::{ConnectionId, Now};
 use crate::capabilities::Capability;
 use crate::outbound::{BatchAudience, BatchLog};
 use crate::peers::connection::{OutgoingConnection, QueuedKind};
+use crate::peers::regions::Distance;
 use crate::wire::message::{Ack, ControlMessage, KIND_CONTROL, TrailingField};
 use crate::wire::{EncodedFrame, ReportFrames};
 use headcount_base::{MonoMs, Replica, assert_rule};
@@ -16,7 +17,42 @@ const ACK_DELAY_MS: u64 = 50;
 /// its sender less than an acknowledgement does.
 const LIGHT_ACK_DELAY_MS: u64 = 250;
 
+/// Batches for another region wait for half of the round trip, but no longer than this.
+const BUNDLE_MS_MAX: u64 = 50;
+
 impl PeerState {
+    pub(crate) fn set_distance(&mut self, distance: Distance) {
+        self.distance = distance;
+        if !self.is_far() {
+            self.out.iter_mut().for_each(|out| out.bundle_ms = 0);
+        }
+    }
+
+    /// Releases the batches that wait for a bundle, if that is due or they `are_urgent`. Otherwise
+    /// returns when it is due.
+    pub(crate) fn release_bundle(
+        &mut self,
+        from: (&BatchLog, BatchAudience),
+        are_urgent: bool,
+        now: Now,
+    ) -> MonoMs {
+        let bundle_ms = self.long_trip_ms().map_or(0, |trip_ms| (trip_ms / 2).min(BUNDLE_MS_MAX));
+        let Some(out) = &mut self.out else { return MonoMs::NEVER };
+        out.bundle_ms = bundle_ms;
+        out.release_bundle(from, are_urgent, now)
+    }
+
+    /// Whether frames for the peer are written in bundles. That is not worth its CPU time for a
+    /// peer so near that its batches do not wait, as in the next zone.
+    pub(crate) fn takes_bundles(&self) -> bool {
+        self.out.as_ref().is_some_and(|out| out.bundle_ms > 0) && self.knows(Capability::Bundles)
+    }
+
+    /// Lets the batches up to `seq` go without waiting for their bundle.
+    pub(crate) fn hurry(&mut self, seq: u64) {
+        self.out.iter_mut().filter(|out| out.bundle_ms > 0).for_each(|out| out.flush(seq));
+    }
+
     pub(crate) fn send(&mut self, frame: EncodedFrame) {
         self.send_after(0, frame);
     }

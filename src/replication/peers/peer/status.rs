@@ -70,7 +70,7 @@ impl PeerState {
             syncing: self.sync.is_pulling(),
             place: self.place.clone(),
             round_trip_ms: self.clock.offset.round_trip_ms(),
-            relay: None,
+            relay: self.relay(),
         }
     }
 }

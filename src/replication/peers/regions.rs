@@ -1,0 +1,158 @@
+//! What differs for peers in other regions (docs/design/regions.md): they may be silent for longer,
+//! their batches wait for bundles, and a node that loads its data prefers its own region to them.
+
+use super::{PeerState, PeerTable};
+use crate::caller::Now;
+use crate::outbound::BatchLog;
+use crate::wire::{Place, Service};
+use headcount_base::{MonoMs, NodeId};
+use xxhash_rust::xxh3::xxh3_64;
+
+/// How long a loading node waits to learn the region of a member that it has just heard of.
+const UNKNOWN_MS: u64 = 1_000;
+/// How long it leaves the first step to a loading node of its region that has a lower id.
+const YIELDED_MS: u64 = 3_000;
+/// Shorter round trips, as between two zones, are treated like those within a region.
+const LONG_TRIP_MS: u64 = 10;
+
+/// Where a peer is, as seen from this node.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Distance {
+    /// One of the two nodes has no region.
+    #[default]
+    Unknown,
+    Near,
+    /// The peer is in another region, whose name has this hash.
+    Far(u64),
+}
+
+impl Distance {
+    pub(super) fn between(own: &Place, other: &Place) -> Distance {
+        match own.is_far(other) {
+            true => Distance::Far(xxh3_64(other.region.as_bytes())),
+            false if own.is_near(other) => Distance::Near,
+            false => Distance::Unknown,
+        }
+    }
+}
+
+/// The times of silence after which connections are closed. Over a long way, TCP stretches a loss
+/// of one second to several.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct SilenceLimits {
+    pub(crate) near_ms: u64,
+    pub(crate) far_ms: u64,
+}
+
+impl SilenceLimits {
+    pub(super) fn of(self, peer: &PeerState) -> u64 {
+        if peer.long_trip_ms().is_some() { self.far_ms } else { self.near_ms }
+    }
+}
+
+/// Where a node that is loading gets its data.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Source {
+    /// Regions make no difference.
+    #[default]
+    Any,
+    /// No round with another region begins, because the data is on its way within this one.
+    Region,
+    /// This node fetches for its region.
+    Afar,
+}
+
+impl PeerState {
+    pub(crate) fn is_far(&self) -> bool {
+        matches!(self.distance, Distance::Far(_))
+    }
+
+    /// The round trip to a peer in another region, unless it is short or unknown.
+    pub(crate) fn long_trip_ms(&self) -> Option<u64> {
+        let trip_ms = self.is_far().then(|| self.clock.offset.round_trip_ms())?;
+        trip_ms.filter(|ms| *ms >= LONG_TRIP_MS)
+    }
+
+    /// Whether the peer is in another region, and may have much data.
+    pub(super) fn is_far_source(&self) -> bool {
+        self.is_far() && self.service() != Service::Loading && !self.was_empty()
+    }
+}
+
+impl PeerTable {
+    /// Applies this node's own labels, if they have changed.
+    pub(crate) fn follow_place(&mut self, place: &Place) {
+        if self.place != *place {
+            self.place = place.clone();
+            for peer in self.of_nodes.values_mut() {
+                peer.set_distance(Distance::between(place, &peer.place));
+            }
+        }
+    }
+
+    /// Releases the batches that wait for other regions, as far as that is due or they
+    /// `are_urgent`. Returns when the next ones are due.
+    pub(crate) fn release_bundles(
+        &mut self,
+        batch_log: &BatchLog,
+        is_in_my_group: impl Fn(NodeId) -> bool,
+        are_urgent: bool,
+        now: Now,
+    ) -> MonoMs {
+        let far = self.iter_mut().filter(|(_, peer)| peer.is_far());
+        let due = far.map(|(node, peer)| {
+            let reader = peer.audience(is_in_my_group(*node));
+            peer.release_bundle((batch_log, reader), are_urgent, now)
+        });
+        self.bundles_due_ms = due.fold(MonoMs::NEVER, MonoMs::min);
+        self.bundles_due_ms
+    }
+
+    /// Decides where the node `me` gets its data while it `is_loading`, so that only one copy of
+    /// the data enters a region.
+    pub(crate) fn choose_source(
+        &mut self,
+        (me, is_loading): (NodeId, bool),
+        is_in_my_group: impl Fn(NodeId) -> bool,
+        now: Now,
+    ) -> Source {
+        if !is_loading || self.place.region.is_empty() {
+            self.source = Source::Any;
+            return self.source;
+        }
+        let group = || self.iter().filter(|(node, _)| is_in_my_group(**node));
+        let near = || group().filter(|(_, peer)| peer.distance == Distance::Near && peer.is_up());
+        let serving = || near().filter(|(_, peer)| peer.service() != Service::Loading);
+        let is_fetching = self.source == Source::Afar;
+        let is_due = group().any(|(_, peer)| peer.is_far_source() && peer.is_round_due(false));
+        let is_ahead = |(node, peer): (&NodeId, &PeerState)| {
+            let is_new = peer.connected_since_ms() > Some(now.mono_ms.saturating_sub(YIELDED_MS));
+            match peer.fetches_from_afar {
+                true => !is_fetching || *node < me,
+                false => !is_fetching && *node < me && is_new,
+            }
+        };
+        let may_be_near = |(_, peer): (&NodeId, &PeerState)| {
+            !(peer.has_sent_notice() && peer.is_up()) && peer.known_for_ms(now) < UNKNOWN_MS
+        };
+        let mut asked = None;
+        self.source = if !is_due && !is_fetching || serving().any(|(_, it)| it.was_asked()) {
+            Source::Any
+        } else if let Some((node, _)) = serving().next().filter(|_| !is_fetching) {
+            asked = Some(*node);
+            Source::Region
+        } else if near().any(is_ahead) || !is_fetching && group().any(may_be_near) {
+            Source::Region
+        } else {
+            Source::Afar
+        };
+        asked
+            .and_then(|node| self.get_mut(&node))
+            .into_iter()
+            .for_each(|it| it.sync.request_round());
+        if is_fetching && self.source == Source::Region {
+            self.values_mut().filter(|it| it.is_far()).for_each(|it| it.sync.abandon_round());
+        }
+        self.source
+    }
+}

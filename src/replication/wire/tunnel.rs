@@ -1,0 +1,15 @@
+//! Describes a tunnel (docs/design/regions.md).
+
+use super::handshake::TunnelRequest;
+use headcount_base::NodeId;
+
+/// A way to a member through another one, the *relay*.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Tunnel {
+    pub request: TunnelRequest,
+    pub relay: NodeId,
+    /// Where this node dials the relay.
+    pub relay_address: String,
+    /// The address that the target announces.
+    pub address: String,
+}

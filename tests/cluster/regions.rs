@@ -1,0 +1,173 @@
+//! Nodes in regions: commands stay near, WAIT counts regions, and a third node carries the
+//! connections of two whose link is broken.
+
+use std::time::Duration;
+
+use headcount_client::Client;
+
+use crate::forwarding::{assert_error, await_online, call, last, pipeline, reply, send};
+use crate::groups::give;
+use crate::nodes::Cluster;
+use crate::proxy::Way;
+use crate::support::certificates::Authority;
+use crate::support::eventually;
+
+/// Starts nodes one after the other, each given as `group@region`.
+fn start(places: &[&str], flags: &[&str]) -> Cluster {
+    let mut cluster = Cluster::planned(flags);
+    places.iter().enumerate().for_each(|(node, place)| add(&mut cluster, node, place));
+    await_online(&cluster);
+    cluster
+}
+
+fn add(cluster: &mut Cluster, node: usize, place: &str) {
+    let (group, region) = place.split_once('@').expect("a group and a region");
+    let first = cluster.network.address(0).to_string();
+    let flags = ["--cluster-peer", &first, "--cluster-group", group, "--cluster-region", region];
+    cluster.run_with(node, &flags);
+    cluster.connect(node);
+}
+
+fn client(cluster: &Cluster, node: usize) -> Client {
+    cluster.server(node).connect()
+}
+
+/// Whether a node has executed the increments of a key itself.
+fn has_counted(cluster: &Cluster, node: usize, key: &str) -> bool {
+    let stats = call(&mut client(cluster, node), &format!("COUNTER.INFO {key}"));
+    let (_, contributions) = stats.split_once("contributions").unwrap_or_default();
+    let (contributions, _) = contributions.split_once("unconfirmed").unwrap_or_default();
+    contributions.contains(&format!("{:08x}", node + 1))
+}
+
+#[test]
+fn commands_for_another_group_stay_in_the_region() {
+    let places = ["main@eu", "b@us", "b@eu"];
+    let mut cluster =
+        start(&places, &["--primary-prefix", "{a}lock", "--busy-reply-threshold", "1"]);
+    give(&cluster, (8_192, 16_383), 1);
+    let near = &mut client(&cluster, 0);
+    assert_eq!(pipeline(near, &["INCR {a}views", "INCR {a}lock"]), ["(integer) 1"; 2]);
+    assert!(has_counted(&cluster, 2, "{a}views"), "the node in the client's region");
+    assert!(has_counted(&cluster, 1, "{a}lock"), "the primary");
+    assert_eq!(call(near, "WAIT 1 0 REGIONS"), "(integer) 1");
+
+    let looping = &mut client(&cluster, 0);
+    send(looping, &["EVAL \"while true do end\" 1 {a}lock"]);
+    eventually("the script is killed on the primary", || call(near, "SCRIPT KILL") == "OK");
+    assert_error(&reply(looping), "ERR Script killed");
+
+    cluster.stop(2);
+    eventually("the far node takes over", || call(near, "GET {a}views") == "\"1\"");
+}
+
+#[test]
+fn a_client_sees_its_writes_when_a_near_node_replaces_a_far_one() {
+    let cluster = start(&["main@eu", "b@us", "b@asia"], &[]);
+    give(&cluster, (8_192, 16_383), 1);
+    cluster.between(&[1], &[2], Way::Slow(Duration::from_millis(100)));
+    let (near, mut count) = (&mut client(&cluster, 0), 0);
+    let mut increment = || {
+        count += 1;
+        assert_eq!(call(near, "INCR {a}views"), format!("(integer) {count}"));
+    };
+    increment();
+    assert_eq!(call(&mut client(&cluster, 2), "CONFIG SET cluster-region eu"), "OK");
+    eventually("the near node counts", || {
+        (0..20).for_each(|_| increment());
+        has_counted(&cluster, 2, "{a}views")
+    });
+}
+
+#[test]
+fn wait_counts_the_other_regions_that_have_the_writes() {
+    let places = ["main@eu", "main@eu", "main@us", "main@us"];
+    let mut cluster = start(&places, &["--appendonly", "yes"]);
+    let writer = &mut client(&cluster, 0);
+    assert_eq!(last(writer, &["INCR paid", "WAIT 3 0"]), "(integer) 3");
+    assert_eq!(call(writer, "WAIT 2 20 regions"), "(integer) 1");
+    assert_eq!(call(writer, "WAITAOF 1 1 0 REGIONS"), "1) (integer) 1\n2) (integer) 1");
+
+    cluster.between(&[0, 1], &[2, 3], Way::Silent);
+    assert_eq!(last(writer, &["INCR paid", "WAIT 1 0"]), "(integer) 1");
+    assert_eq!(call(writer, "WAIT 1 100 REGIONS"), "(integer) 0");
+    assert_eq!(last(writer, &["MULTI", "WAIT 1 0 REGIONS", "EXEC"]), "1) (integer) 0");
+    cluster.heal();
+    assert_eq!(call(writer, "WAIT 1 0 REGIONS"), "(integer) 1");
+
+    assert_error(&call(writer, "WAIT 1 1 ZONES"), "ERR wrong number of arguments for 'wait'");
+    assert_error(&call(writer, "WAITAOF 0 1 1 REGIONS 1"), "ERR wrong number of arguments");
+    call(writer, "CONFIG SET cluster-region \"\"");
+    assert_error(&call(writer, "WAIT 1 1 REGIONS"), "ERR REGIONS cannot be used");
+    [0, 1].into_iter().for_each(|node| cluster.kill(node));
+    let has_both = |node| call(&mut client(&cluster, node), "GET paid") == "\"2\"";
+    assert!(has_both(2) || has_both(3));
+}
+
+fn await_relay(cluster: &Cluster, [one, other]: [usize; 2], relay: Option<usize>) {
+    let relay = relay.map(|node| format!("{:08x}", node + 1)).unwrap_or_default();
+    for (from, to) in [(one, other), (other, one)] {
+        eventually("the nodes are connected in this way", || {
+            let peer = cluster.peer(from, to);
+            peer.contains(",link=up,") && peer.split(',').any(|it| it == format!("relay={relay}"))
+        });
+    }
+}
+
+/// Nodes 0 and 1 are a group. Node 2, of another one, carries their connections, and node 1 those
+/// between the other two.
+fn go_round_broken_links(way: Way, flags: &[&str]) {
+    let cluster = start(&["main@eu", "main@us", "b@asia"], flags);
+    give(&cluster, (8_192, 16_383), 2);
+    let [writer, reader, subscriber] = &mut [0, 1, 1].map(|node| client(&cluster, node));
+    call(subscriber, "SUBSCRIBE news");
+    assert_eq!(call(writer, "INCR {a}views"), "(integer) 1");
+
+    cluster.between(&[0], &[1], way);
+    assert_eq!(last(writer, &["INCR {b}views", "WAIT 1 0 REGIONS"]), "(integer) 1");
+    assert_eq!(call(reader, "GET {b}views"), "\"1\"");
+    await_relay(&cluster, [0, 1], Some(2));
+    call(writer, "PUBLISH news through");
+    assert!(reply(subscriber).ends_with("\"through\""));
+    cluster.heal();
+    await_relay(&cluster, [0, 1], None);
+
+    cluster.between(&[0], &[2], way);
+    await_relay(&cluster, [0, 2], Some(1));
+    eventually("commands use the tunnel", || call(writer, "GET {a}views") == "\"1\"");
+    let large = "x".repeat(1 << 20);
+    assert_eq!(call(writer, &format!("SET {{a}}large {large}")), "OK");
+    assert!(call(writer, "GET {a}large") == format!("\"{large}\""));
+    cluster.heal();
+    await_relay(&cluster, [0, 2], None);
+    assert_eq!(call(writer, "INCR {a}views"), "(integer) 2");
+}
+
+#[test]
+fn a_third_node_carries_the_connections_of_a_link_that_is_silent() {
+    go_round_broken_links(Way::Silent, &[]);
+}
+
+#[test]
+fn tls_and_the_secret_hold_from_end_to_end_of_a_tunnel() {
+    let authority = Authority::new();
+    let certificates = authority.flags();
+    let mut flags = vec!["--tls-cluster", "yes", "--cluster-secret", "0123456789abcdef"];
+    flags.extend(certificates.iter().map(String::as_str));
+    go_round_broken_links(Way::Reset, &flags);
+}
+
+#[test]
+fn a_blocked_command_on_a_broken_link_pops_nothing_for_nobody() {
+    let cluster = start(&["main@eu", "b@us", "main@asia"], &["--cluster-node-timeout", "1000"]);
+    give(&cluster, (8_192, 16_383), 1);
+    let (worker, producer) = (&mut client(&cluster, 0), &mut client(&cluster, 1));
+    send(worker, &["BLPOP {a}jobs 0"]);
+    crate::forwarding::await_blocked(&cluster, 1, 1);
+    cluster.between(&[0], &[1], Way::Silent);
+    assert_error(&reply(worker), "UNKNOWN");
+    crate::forwarding::await_blocked(&cluster, 1, 0);
+    call(producer, "RPUSH {a}jobs one");
+    await_relay(&cluster, [0, 1], Some(2));
+    eventually("the job is there", || call(worker, "LPOP {a}jobs") == "\"one\"");
+}

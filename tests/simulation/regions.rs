@@ -1,0 +1,236 @@
+//! Clusters that span regions: they send little, go round a broken link, and fetch their data once.
+
+mod world;
+
+use crate::engines::at;
+use crate::simulator::profiles::{REGIONS, REGIONS_AND_MOVES};
+use crate::simulator::runner::explore;
+use headcount_crdt::{Deadline, MemberDeadline};
+use headcount_replication::Copies;
+use headcount_store::Missing;
+use world::World;
+
+const THREE: [usize; 3] = [0, 1, 2];
+const NINE: [usize; 9] = [0, 1, 2, 0, 1, 2, 0, 1, 2];
+
+#[test]
+fn all_nodes_end_with_the_right_data() {
+    explore("regions", &REGIONS);
+}
+
+#[test]
+fn keys_move_between_groups_that_span_regions() {
+    explore("regions and moves", &REGIONS_AND_MOVES);
+}
+
+fn count(world: &mut World, node: usize) {
+    let name = format!("views:{}", world.random.below(1_000));
+    world.node(node).count(name.as_bytes(), world.now_ms);
+}
+
+fn renew(world: &World, node: usize, user: u64, for_ms: u64) {
+    let deadline = MemberDeadline::Set(Some(at(world.now_ms + for_ms).wall_ms.get()));
+    let member = format!("user:{user}");
+    world.with_key(node, "online", |keys, key| {
+        let added =
+            keys.edit_set(key, Missing::Create, |it| it.insert(member.as_bytes(), deadline));
+        added.expect("a set");
+    });
+}
+
+fn heartbeat(world: &mut World, node: usize) {
+    let user = world.random.below(5_000);
+    renew(world, node, user, 60_000);
+}
+
+/// Writes the time on one node, and returns how old the one is that another shows.
+fn lag_ms(world: &World, from: usize, to: usize) -> u64 {
+    let name = format!("clock:{from}");
+    world.with_key(from, &name, |keys, key| {
+        keys.set_string(key, world.now_ms.to_string().as_bytes(), Deadline::Clear);
+    });
+    world.now_ms - world.node(to).value(name.as_bytes(), world.now_ms).parse().unwrap_or(0)
+}
+
+/// The greatest lag between two nodes, in either direction, during some time.
+fn worst_lag_ms(world: &mut World, [one, other]: [usize; 2], for_ms: u64) -> u64 {
+    let mut worst_ms = 0;
+    world.run_with(for_ms, |world| {
+        if world.now_ms.is_multiple_of(10) {
+            worst_ms = worst_ms.max(lag_ms(world, one, other)).max(lag_ms(world, other, one));
+        }
+    });
+    worst_ms
+}
+
+/// The IP bytes between regions for each of 2,000 writes a second, once all keys are in use.
+fn bytes_per_write(regions: &[usize], write: fn(&mut World, usize)) -> usize {
+    let mut world = World::start(1, regions, true);
+    for node in 0..regions.len() {
+        (0..4_000).for_each(|_| write(&mut world, node));
+    }
+    let load = |world: &mut World| {
+        (0..2).for_each(|it| write(world, (2 * world.now_ms as usize + it) % regions.len()));
+    };
+    world.run_with(2_000, load);
+    world.bytes_into = [0; 3];
+    world.run_with(2_000, load);
+    world.bytes_into.iter().sum::<usize>() / 4_000
+}
+
+/// Redis with a replica in each far region takes 75 bytes for an INCR, and 119 for a ZADD.
+#[test]
+fn writes_take_few_bytes_between_regions() {
+    let of = |regions| [count, heartbeat].map(|write| bytes_per_write(regions, write));
+    let (three, nine) = (of(&THREE), of(&NINE));
+    assert!(three[0] < 75 && three[1] < 119, "{three:?}");
+    assert!(nine[0] <= 550 && nine[1] <= 250, "{nine:?}");
+}
+
+/// Returns the time until a node's writes so far are confirmed by so many other regions.
+fn confirmed_after_ms(world: &mut World, node: usize, regions: usize) -> u64 {
+    let progress = world.node(node).engine.handles().progress;
+    let (drain, began_ms) = (progress.ticket(), world.now_ms);
+    progress.note_awaited();
+    while progress.confirmed_by(drain, Copies::Regions) < regions {
+        world.run(1);
+        assert!(world.now_ms < began_ms + 5_000, "no confirmation");
+    }
+    world.now_ms - began_ms
+}
+
+#[test]
+fn a_bundle_delays_a_write_by_50_ms_at_most_and_wait_not_at_all() {
+    let mut world = World::start(1, &[0, 1, 2, 0, 1], true);
+    worst_lag_ms(&mut world, [0, 2], 1_000);
+    assert!((120..=120 + 50 + 20).contains(&worst_lag_ms(&mut world, [0, 2], 3_000)));
+    for (regions, trip_ms) in [(1, 80), (2, 240), (1, 80)] {
+        worst_lag_ms(&mut world, [0, 2], 77);
+        count(&mut world, 0);
+        let took_ms = confirmed_after_ms(&mut world, 0, regions);
+        assert!((trip_ms..trip_ms + 15).contains(&took_ms), "{regions} regions: {took_ms} ms");
+    }
+}
+
+#[test]
+fn nobody_leaves_and_writes_arrive_within_a_second_when_a_link_breaks() {
+    for (seed, regions, has_labels) in [(1, &THREE[..], true), (2, &THREE, false), (3, &NINE, true)]
+    {
+        let mut world = World::start(seed, regions, has_labels);
+        let load = |world: &mut World| {
+            if world.now_ms.is_multiple_of(50) {
+                let user = world.now_ms / 50 % 100;
+                renew(world, user as usize % regions.len(), user, 10_000);
+                lag_ms(world, 0, 2);
+                lag_ms(world, 2, 0);
+            }
+        };
+        world.run_with(6_000 + 170 * seed, load);
+        world.cut(0, 2);
+        let broken_ms = world.now_ms;
+        world.run_with(16_000, |world| {
+            load(world);
+            for (from, to) in [(0, 2), (2, 0)].into_iter().filter(|_| world.now_ms % 50 == 0) {
+                let online = world.with_key(to, "online", |keys, key| {
+                    keys.set(key).expect("a set").map(|set| set.iter().count())
+                });
+                assert_eq!(online, Some(100), "seed {seed}");
+                let (lag_ms, since_ms) = (lag_ms(world, from, to), world.now_ms - broken_ms);
+                assert!(lag_ms < 1_000 || since_ms < 4_000, "{lag_ms} ms after {since_ms} ms");
+            }
+        });
+        assert_eq!(world.relay(0, 2).map(|relay| regions[relay]), Some(1));
+        count(&mut world, 0);
+        assert!(!has_labels || confirmed_after_ms(&mut world, 0, 2) < 300);
+
+        world.heal();
+        assert!(worst_lag_ms(&mut world, [0, 2], 4_000) < 1_000);
+        assert_eq!([world.relay(0, 2), world.relay(2, 0)], [None; 2]);
+        let handshakes = world.handshakes;
+        world.run(10_000);
+        assert_eq!(world.handshakes, handshakes, "the connections stay as they are");
+    }
+}
+
+#[test]
+fn another_member_takes_over_when_the_relay_ends() {
+    let mut world = World::start(1, &[0, 1, 2, 1], true);
+    world.cut(0, 2);
+    world.run(6_000);
+    let relay = world.relay(0, 2).expect("a tunnel");
+    world.kill(relay);
+    world.run(2_500);
+    assert_eq!([world.relay(0, 2), world.relay(2, 0)], [Some(4 - relay); 2]);
+}
+
+#[test]
+fn a_node_that_starts_behind_a_broken_link_is_reached() {
+    let mut world = World::start(1, &[1, 0], true);
+    world.cut(0, 2);
+    let new = world.add(2);
+    world.run(8_000);
+    worst_lag_ms(&mut world, [1, new], 1_000);
+    assert!(world.serves(new) && worst_lag_ms(&mut world, [1, new], 2_000) < 300);
+}
+
+#[test]
+fn a_node_that_is_down_or_restarts_gets_no_tunnel() {
+    let mut world = World::start(1, &[0, 1, 2, 2], true);
+    world.kill(2);
+    world.run(3_000);
+    let asked = world.tunnels_asked;
+    world.run(20_000);
+    assert_eq!(world.tunnels_asked, asked);
+    world.start_again(2);
+    world.run_with(5_000, |world| assert!((0..4).all(|node| world.relay(node, 2).is_none())));
+    assert!(world.serves(2));
+}
+
+#[test]
+fn a_far_connection_outlasts_a_stall_of_three_seconds() {
+    let mut world = World::start(1, &[0, 2], true);
+    let handshakes = world.handshakes;
+    world.cut(0, 2);
+    world.run(3_000);
+    world.heal();
+    world.run(3_000);
+    assert_eq!(world.handshakes, handshakes);
+}
+
+/// Returns the bytes that enter a region when empty nodes start in it at these intervals.
+fn fetched_bytes(seed: u64, old: &[usize], pauses_ms: &[u64]) -> usize {
+    let mut world = World::start(seed, old, true);
+    for key in 0..3_000 {
+        let value = Vec::from_iter((0..25).flat_map(|_| world.random.next().to_le_bytes()));
+        world
+            .with_key(0, &key.to_string(), |keys, it| keys.set_string(it, &value, Deadline::Clear));
+    }
+    world.run(2_000);
+    world.bytes_into = [0; 3];
+    for pause_ms in pauses_ms {
+        world.add(2);
+        world.run(*pause_ms);
+    }
+    let (new, began_ms) = (old.len()..old.len() + pauses_ms.len(), world.now_ms);
+    let is_last = |world: &World, node| {
+        world.with_key(node, "2999", |keys, it| keys.exists(it).expect("a key"))
+    };
+    while !new.clone().all(|node| world.serves(node)) {
+        world.run(1);
+        assert!(new.clone().all(|node| !world.serves(node) || is_last(&world, node)));
+        assert!(world.now_ms < began_ms + 10_000, "seed {seed}: the nodes do not serve");
+    }
+    world.run(3_000);
+    world.bytes_into[2]
+}
+
+#[test]
+fn one_copy_of_the_data_enters_a_region() {
+    let copy = fetched_bytes(0, &[0, 1], &[0]);
+    for (seed, pauses_ms) in (1..).zip([[0, 0, 0], [0, 0, 0], [100, 700, 0], [1_500, 10, 0]]) {
+        let bytes = fetched_bytes(seed, &[0, 1], &pauses_ms);
+        assert!(bytes < copy + copy / 4, "seed {seed}: {bytes} bytes, and {copy} for one node");
+    }
+    let bytes = fetched_bytes(5, &[0, 1, 2], &[0, 0]);
+    assert!(bytes < copy / 4, "{bytes} bytes although a node of the region has the data");
+}
