@@ -8,6 +8,7 @@ use headcount_client::Client;
 use crate::forwarding::{assert_error, await_online, call, last, pipeline, reply, send};
 use crate::groups::give;
 use crate::nodes::Cluster;
+use crate::overview::await_problem;
 use crate::proxy::Way;
 use crate::support::certificates::Authority;
 use crate::support::eventually;
@@ -127,6 +128,7 @@ fn go_round_broken_links(way: Way, flags: &[&str]) {
     assert_eq!(last(writer, &["INCR {b}views", "WAIT 1 0 REGIONS"]), "(integer) 1");
     assert_eq!(call(reader, "GET {b}views"), "\"1\"");
     await_relay(&cluster, [0, 1], Some(2));
+    await_problem(&cluster, 2, "link-tunnelled", "00000003");
     call(writer, "PUBLISH news through");
     assert!(reply(subscriber).ends_with("\"through\""));
     cluster.heal();

@@ -31,7 +31,7 @@ array-sparse-kmax: inert
 array-sparse-kmin: inert
 auto-aof-rewrite-min-size: inert
 auto-aof-rewrite-percentage: inert
-availability-zone: inert
+availability-zone: string
 backup-dir: string
 backup-interval: number
 backup-keep: number
@@ -83,6 +83,7 @@ cluster-peer: list
 cluster-ping-interval: inert
 cluster-port: number
 cluster-preferred-endpoint-type: inert
+cluster-region: string
 cluster-replica-no-failover: inert
 cluster-replica-validity-factor: inert
 cluster-require-full-coverage: inert

@@ -37,7 +37,7 @@ def cut_each_link_of_primary(group):
     for follower in group.peers_of(primary):
         with group.network.cut(primary, [follower]):
             time.sleep(LONG_S)
-            expect("the link is down", lambda: not primary.has_all_peers())
+            expect("the two use a tunnel", lambda: primary.call("INFO", "replication").count("relay=\r\n") == 1 and primary.has_all_peers())
         group.await_primary()
 
 

@@ -37,6 +37,9 @@ fn arguments(directive: &'static Directive) -> BoxedStrategy<Vec<Vec<u8>>> {
         ValueKind::Text { .. } if directive.name == "cluster-group" => {
             "[a-zA-Z0-9_-]{1,32}".prop_map(one).boxed()
         }
+        ValueKind::Text { .. } if directive.name == "cluster-region" => {
+            "[a-zA-Z0-9_.-]{0,64}".prop_map(one).boxed()
+        }
         ValueKind::Text { .. } if directive.name == "cluster-node-id" => {
             "(0{0,7}[1-9a-f])?".prop_map(one).boxed()
         }
