@@ -68,8 +68,8 @@ impl Stream {
         }
     }
 
-    /// Returns the TCP socket, and discards the state of TLS. Both sides have to do that, at a point
-    /// where neither has bytes in flight.
+    /// Returns the TCP socket, and discards the state of TLS. Both sides have to do that, at a
+    /// point where neither has bytes in flight.
     ///
     /// # Errors
     /// This is a Unix socket.

@@ -122,7 +122,8 @@ fn go_round_broken_links(way: Way, flags: &[&str]) {
     give(&cluster, (8_192, 16_383), 2);
     let [writer, reader, subscriber] = &mut [0, 1, 1].map(|node| client(&cluster, node));
     call(subscriber, "SUBSCRIBE news");
-    assert_eq!(call(writer, "INCR {a}views"), "(integer) 1");
+    let forwarder = &mut client(&cluster, 0);
+    assert_eq!(call(forwarder, "INCR {a}views"), "(integer) 1");
 
     cluster.between(&[0], &[1], way);
     assert_eq!(last(writer, &["INCR {b}views", "WAIT 1 0 REGIONS"]), "(integer) 1");
@@ -136,13 +137,13 @@ fn go_round_broken_links(way: Way, flags: &[&str]) {
 
     cluster.between(&[0], &[2], way);
     await_relay(&cluster, [0, 2], Some(1));
-    eventually("commands use the tunnel", || call(writer, "GET {a}views") == "\"1\"");
+    eventually("commands use the tunnel", || call(forwarder, "GET {a}views") == "\"1\"");
     let large = "x".repeat(1 << 20);
-    assert_eq!(call(writer, &format!("SET {{a}}large {large}")), "OK");
-    assert!(call(writer, "GET {a}large") == format!("\"{large}\""));
+    assert_eq!(call(forwarder, &format!("SET {{a}}large {large}")), "OK");
+    assert!(call(forwarder, "GET {a}large") == format!("\"{large}\""));
     cluster.heal();
     await_relay(&cluster, [0, 2], None);
-    assert_eq!(call(writer, "INCR {a}views"), "(integer) 2");
+    assert_eq!(call(forwarder, "INCR {a}views"), "(integer) 2");
 }
 
 #[test]

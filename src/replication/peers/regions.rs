@@ -125,6 +125,8 @@ impl PeerTable {
         let serving = || near().filter(|(_, peer)| peer.service() != Service::Loading);
         let is_fetching = self.source == Source::Afar;
         let is_due = group().any(|(_, peer)| peer.is_far_source() && peer.is_round_due(false));
+        // A node that has had the data lacks less than an empty one, and must not wait for that.
+        let is_empty = !group().any(|(_, peer)| peer.is_far_source() && peer.sync.is_acquainted());
         let is_ahead = |(node, peer): (&NodeId, &PeerState)| {
             let is_new = peer.connected_since_ms() > Some(now.mono_ms.saturating_sub(YIELDED_MS));
             match peer.fetches_from_afar {
@@ -141,7 +143,7 @@ impl PeerTable {
         } else if let Some((node, _)) = serving().next().filter(|_| !is_fetching) {
             asked = Some(*node);
             Source::Region
-        } else if near().any(is_ahead) || !is_fetching && group().any(may_be_near) {
+        } else if is_empty && near().any(is_ahead) || !is_fetching && group().any(may_be_near) {
             Source::Region
         } else {
             Source::Afar

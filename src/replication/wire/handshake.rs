@@ -16,8 +16,8 @@
 //! | sender | frame | content |
 //! |---|---|---|
 //! | dialler | Link, Session or Busy | the dialler's node id, authenticated |
-//! | or dialler | Tunnel | the dialler's node id and boot, and the target's node id, authenticated |
-//! | acceptor | Admitted | nothing, authenticated. Link frames, RESP, keepalives or the tunnel follow |
+//! | or dialler | Tunnel | the ids of the dialler, its boot and the target, authenticated |
+//! | acceptor | Admitted | nothing, authenticated. What the dialler has asked for follows |
 //!
 //! An authenticated message carries an HMAC-SHA-256, keyed by `cluster-secret`, over the frame's
 //! kind, both nonces and the message. So a proof cannot be replayed on another connection or by the

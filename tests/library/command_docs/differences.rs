@@ -268,6 +268,8 @@ pub const DIFFERENT: &[(&str, &[&str], &[&str])] = &[
     ),
     // TTL also takes a member, as in KeyDB.
     ("ttl", &[], &["argument member:string optional"]),
+    // WAIT can count regions instead of nodes.
+    ("wait", &[], &["argument regions:pure-token=REGIONS optional"]),
     (
         "zadd",
         &["argument score_member:block multiple (score:double, member:string)"],
