@@ -41,7 +41,8 @@ impl Account {
         self.user.read().clone()
     }
 
-    fn replace(&self, user: User) -> Arc<User> {
+    /// Changes the user's permissions, and returns the former ones.
+    pub fn replace(&self, user: User) -> Arc<User> {
         let mut current = self.user.write();
         self.unrestricted.store(user.is_unrestricted(), Release);
         let old = std::mem::replace(&mut *current, Arc::new(user));

@@ -51,6 +51,8 @@ struct ChannelState {
     context: Cell<Option<ForwardingContext>>,
     /// The client's user, if it has changed since it was last taken.
     account: Cell<Option<Arc<Account>>>,
+    /// The user that was taken last.
+    taken_account: RefCell<Option<Arc<Account>>>,
     /// Whether the keys that the client reads are remembered for CLIENT TRACKING.
     remembers: Cell<bool>,
     /// The tickets of the blocking pops that end the current round and the next one.
@@ -125,6 +127,12 @@ impl LinkTarget {
                 let account = account_of(frame.decode()?.0);
                 // A blocked request is checked against the user that the client's handle names.
                 state.client.edit_names(|names| names.account = Some(account.clone()));
+                // One that this node has forwarded again follows the user with which it began.
+                if let Some(taken) = &*state.taken_account.borrow()
+                    && taken.name == account.name
+                {
+                    taken.replace(User::clone(&account.user()));
+                }
                 state.account.set(Some(account));
             }
             kind::SCRIPT => {
@@ -178,6 +186,7 @@ impl LinkTarget {
             read,
             context,
             account,
+            taken_account: RefCell::default(),
             remembers: Cell::default(),
             ticket: Cell::default(),
             next_ticket: Cell::default(),
@@ -235,7 +244,11 @@ impl ServedChannel {
     /// Takes the context of a round whose first bytes have just been read, and the client's user if
     /// that has changed.
     pub(crate) fn take_context(&self) -> Option<(ForwardingContext, Option<Arc<Account>>)> {
-        Some((self.state.context.take()?, self.state.account.take()))
+        let (context, account) = (self.state.context.take()?, self.state.account.take());
+        if account.is_some() {
+            self.state.taken_account.replace(account.clone());
+        }
+        Some((context, account))
     }
 
     /// Whether the keys that the round reads are remembered for CLIENT TRACKING.
