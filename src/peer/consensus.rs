@@ -35,8 +35,13 @@ pub(crate) fn send(shared: &PeerContext) {
 /// Handles a frame of envelopes from a peer.
 pub(crate) fn receive(connection: &PeerConnection, payload: &[u8]) -> Result<(), ConnectionError> {
     connection.shared.engine(|engine, now| engine.traffic().heard(connection.id, now))?;
+    deliver(connection, payload);
+    Ok(())
+}
+
+/// Passes envelopes to the consensus thread.
+pub(crate) fn deliver(connection: &PeerConnection, payload: &[u8]) {
     if let Some(consensus) = &connection.shared.node.consensus {
         consensus.receive(PeerId(connection.peer.get()), payload.to_vec());
     }
-    Ok(())
 }

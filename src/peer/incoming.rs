@@ -3,10 +3,10 @@
 use super::deferred_frames::{DeferredFrames, LOOK};
 use super::dial::set_options;
 use super::listener::PendingPeer;
-use super::shared::{PeerConnection, PeerContext};
+use super::shared::{ConnectionSignals, PeerConnection, PeerContext};
 use super::tunnels::{self, ProvenRequest};
 use super::wire::{ConnectionError, DialledBy, FramedSocket};
-use super::{consensus, forwarding, keepalives, posts, secure, sources};
+use super::{consensus, forwarding, keepalives, posts, replaced, secure, sources};
 use headcount_config::Config;
 use headcount_replication::batch::FRAME_BYTES_MAX;
 use headcount_replication::handshake::{BusyNode, Forwarder, HandshakeError, HandshakeServer};
@@ -62,10 +62,14 @@ pub(crate) async fn serve(shared: Rc<PeerContext>, pending: PendingPeer) {
         Ok(Admitted::Origin(request, wire, config)) => {
             tunnels::carry(&shared, request, wire, &config).await;
         }
-        Ok(Admitted::Peer(connection, mut wire)) => {
+        Ok(Admitted::Peer(connection, mut wire, old)) => {
             shared.clear_unauthenticated(from);
             connection.log_connected(&format!(" (from {from})"));
+            if let Some(old) = old {
+                replaced::await_end(&old).await;
+            }
             let reason = receive_until_closed(&connection, &mut wire).await;
+            replaced::drain(&connection, &mut wire).await;
             connection.log_disconnected(&reason);
         }
         Err(error) => tell_refused(&shared, from, &error),
@@ -100,7 +104,8 @@ fn tell_refused(shared: &PeerContext, from: SocketAddr, error: &ConnectionError)
 
 /// A connection whose handshake has succeeded.
 enum Admitted {
-    Peer(PeerConnection, FramedSocket),
+    /// The signals are those of a working connection that this one replaces.
+    Peer(PeerConnection, FramedSocket, Option<Rc<ConnectionSignals>>),
     Forwarder(Forwarder, FramedSocket),
     BusyNode(BusyNode, FramedSocket),
     /// The configuration is the one whose secret the origin of the tunnel has proven.
@@ -132,14 +137,16 @@ async fn admit(
         // The greeting is made before the peer is admitted, so it names the members that this node
         // had met by then.
         let greeting = engine.handshakes().greeting();
+        let old = engine.tunnels().replaced_by(peer, now);
         let resume = match is_tunnelled {
             true => engine.tunnels().accept(id, peer.clone(), now),
             false => engine.handshakes().accept(id, peer.clone(), now),
         };
-        Ok((greeting, resume?))
+        Ok((greeting, resume?, old))
     });
     match answer {
-        Ok((greeting, resume)) => {
+        Ok((greeting, resume, old)) => {
+            let old = old.and_then(|old| shared.replace(old));
             let connection =
                 PeerConnection::new(shared.clone(), (id, peer.node), false, title, &config);
             if !config.cluster_secret.is_empty() && !is_tunnelled {
@@ -147,7 +154,7 @@ async fn admit(
             }
             wire.send(&proven.welcome(greeting, resume)).await?;
             wire.set_limit(FRAME_BYTES_MAX);
-            Ok(Admitted::Peer(connection, wire))
+            Ok(Admitted::Peer(connection, wire, old))
         }
         Err(refusal) => {
             wire.send(&proven.refusal(&refusal)).await?;
@@ -161,6 +168,7 @@ async fn receive_until_closed(
     wire: &mut FramedSocket,
 ) -> ConnectionError {
     tokio::select! {
+        biased;
         reason = connection.signals.closing() => ConnectionError::ClosedHere(reason),
         error = receive(connection, wire) => error,
     }

@@ -25,6 +25,7 @@ mod outgoing;
 mod pending;
 mod posts;
 mod repeated_errors;
+mod replaced;
 mod secure;
 mod settings;
 mod shared;

@@ -32,12 +32,14 @@ pub(crate) async fn send_until_closed(
     let stream = RefCell::new(stream);
     let (reader, writer) = (Half(&stream), Half(&stream));
     tokio::select! {
-        reason = connection.signals.closing() => ConnectionError::ClosedHere(reason),
-        error = watch(reader) => error,
+        // Published messages that wait are written before a newer connection closes this one.
+        biased;
         sent = send(connection, writer, outbox) => match sent {
             Ok(()) => ConnectionError::ClosedHere("this node leaves".to_owned()),
             Err(error) => error.into(),
         },
+        reason = connection.signals.closing() => ConnectionError::ClosedHere(reason),
+        error = watch(reader) => error,
     }
 }
 

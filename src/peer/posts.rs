@@ -44,11 +44,15 @@ pub(crate) fn receive_packet(
     if packet.posts.is_empty() { Ok(()) } else { receive(connection, packet.posts) }
 }
 
-/// Delivers the messages in a peer's frame to this node's subscribers.
+/// Handles a frame of messages from a peer.
 pub(crate) fn receive(connection: &PeerConnection, payload: &[u8]) -> Result<(), ConnectionError> {
-    let shared = &connection.shared;
+    connection.shared.engine(|engine, now| engine.traffic().heard(connection.id, now))?;
+    deliver(&connection.shared, payload)
+}
+
+/// Delivers the messages in a peer's frame to this node's subscribers.
+pub(crate) fn deliver(shared: &PeerContext, payload: &[u8]) -> Result<(), ConnectionError> {
     let posts = Post::read_all(payload).map_err(|malformed| InputFault::Malformed(malformed.0))?;
-    shared.engine(|engine, now| engine.traffic().heard(connection.id, now))?;
     shared.cluster.posts.received.fetch_add(posts.len() as u64, Relaxed);
     for post in posts {
         let space = if post.is_sharded { Space::ShardChannels } else { Space::Channels };

@@ -69,6 +69,10 @@ pub(crate) struct ConnectionSignals {
     /// Notified when the engine may have something to send.
     pub(crate) wake: Arc<Notify>,
     close: Notify,
+    /// Whether a newer connection waits until this one has been read to its end, and the signal
+    /// for that.
+    pub(crate) is_replaced: Cell<bool>,
+    pub(crate) ended: Notify,
     /// Frames that bypass the engine (pub/sub and consensus messages) and wait to be sent.
     posts: RefCell<VecDeque<EncodedFrame>>,
     /// Size of the frames in `posts`.
@@ -309,6 +313,12 @@ impl PeerContext {
         }
     }
 
+    /// Has the task of a connection read it to its end, and returns its signals.
+    pub(crate) fn replace(&self, connection: ConnectionId) -> Option<Rc<ConnectionSignals>> {
+        self.close(connection, "a newer connection of the same peer".to_owned());
+        self.connections.borrow().get(&connection).cloned().inspect(|it| it.is_replaced.set(true))
+    }
+
     /// Has the tasks of all connections close them.
     pub(crate) fn close_all(&self, reason: &str) {
         let connections: Vec<ConnectionId> = self.connections.borrow().keys().copied().collect();
@@ -400,6 +410,7 @@ impl PeerConnection {
 impl Drop for PeerConnection {
     fn drop(&mut self) {
         self.shared.connections.borrow_mut().remove(&self.id);
+        self.signals.ended.notify_one();
         match self.signals.sends {
             true => self.shared.node.close_pairing(self.peer, self.id),
             false => self.shared.node.interrupt_pairing(self.peer),

@@ -25,6 +25,8 @@ use tokio::time::{Instant, timeout};
 const LEAVE: Duration = Duration::from_millis(500);
 /// How long the primary has to confirm the commands that need this node's vote.
 const VOTE: Duration = Duration::from_secs(2);
+/// How long other members have to move their tunnels to another relay.
+const TUNNELS: Duration = Duration::from_secs(3);
 
 /// Why the connections to peers cannot be started.
 #[derive(Debug, thiserror::Error)]
@@ -201,7 +203,10 @@ impl PeerTasks {
         });
         let status = || shared.engine(|engine, now| engine.inspection().status_without_keys(now));
         let has_vote = || shared.engine(|engine, _| engine.roles().has_vote());
-        while wait.waits(&status(), began.elapsed()) || has_vote() && began.elapsed() < VOTE {
+        while wait.waits(&status(), began.elapsed())
+            || has_vote() && began.elapsed() < VOTE
+            || !shared.carried.is_empty() && began.elapsed() < TUNNELS
+        {
             // A confirmation does not make a tick due.
             tokio::select! {
                 () = self.ticker.due() => yield_now().await,

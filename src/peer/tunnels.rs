@@ -100,6 +100,10 @@ pub(crate) struct CarriedTunnels(RefCell<Vec<NodeId>>);
 struct TunnelPermit<'c>(&'c CarriedTunnels, NodeId);
 
 impl CarriedTunnels {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.borrow().is_empty()
+    }
+
     /// Returns `None` if there are too many tunnels.
     fn admit(&self, origin: NodeId) -> Option<TunnelPermit<'_>> {
         let mut origins = self.0.borrow_mut();

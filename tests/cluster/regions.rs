@@ -4,8 +4,11 @@
 use std::time::Duration;
 
 use headcount_client::Client;
+use rustix::process::Signal;
 
-use crate::forwarding::{assert_error, await_online, call, last, pipeline, reply, send};
+use crate::forwarding::{
+    assert_error, await_blocked, await_online, call, last, pipeline, reply, send,
+};
 use crate::groups::give;
 use crate::nodes::Cluster;
 use crate::overview::await_problem;
@@ -60,6 +63,22 @@ fn commands_for_another_group_stay_in_the_region() {
 
     cluster.stop(2);
     eventually("the far node takes over", || call(near, "GET {a}views") == "\"1\"");
+}
+
+#[test]
+fn a_lost_permission_reaches_a_blocked_command_through_the_near_node() {
+    // With one thread, the new rules and the later RPUSH travel on the same links.
+    let flags = ["--primary-prefix", "{a}", "--io-threads", "1"];
+    let cluster = start(&["main@eu", "b@us", "b@eu"], &flags);
+    give(&cluster, (8_192, 16_383), 1);
+    let [admin, ann] = &mut [0, 0].map(|node| client(&cluster, node));
+    assert_eq!(last(ann, &["ACL SETUSER ann on nopass +@all ~*", "AUTH ann x"]), "OK");
+    send(ann, &["BLPOP {a}jobs 0"]);
+    await_blocked(&cluster, 1, 1);
+    call(admin, "ACL SETUSER ann -get");
+    call(admin, "ACL SETUSER ann -blpop");
+    assert_eq!(call(admin, "RPUSH {a}jobs job"), "(integer) 1");
+    assert_error(&reply(ann), "NOPERM");
 }
 
 #[test]
@@ -166,11 +185,51 @@ fn a_blocked_command_on_a_broken_link_pops_nothing_for_nobody() {
     give(&cluster, (8_192, 16_383), 1);
     let (worker, producer) = (&mut client(&cluster, 0), &mut client(&cluster, 1));
     send(worker, &["BLPOP {a}jobs 0"]);
-    crate::forwarding::await_blocked(&cluster, 1, 1);
+    await_blocked(&cluster, 1, 1);
     cluster.between(&[0], &[1], Way::Silent);
     assert_error(&reply(worker), "UNKNOWN");
-    crate::forwarding::await_blocked(&cluster, 1, 0);
+    await_blocked(&cluster, 1, 0);
     call(producer, "RPUSH {a}jobs one");
     await_relay(&cluster, [0, 1], Some(2));
     eventually("the job is there", || call(worker, "LPOP {a}jobs") == "\"one\"");
+}
+
+/// Publishes on node 0 until `is_done`, and checks that node 1 gets every message in its order.
+fn publish_until(cluster: &Cluster, mut is_done: impl FnMut() -> bool) {
+    let [publisher, subscriber] = &mut [0, 1].map(|node| client(cluster, node));
+    call(subscriber, "SUBSCRIBE news");
+    let mut count = 0;
+    eventually("the way has changed", || {
+        for _ in 0..20 {
+            call(publisher, &format!("PUBLISH news {count}"));
+            count += 1;
+            std::thread::sleep(Duration::from_millis(1));
+        }
+        is_done()
+    });
+    call(publisher, &format!("PUBLISH news {count}"));
+    for number in 0..=count {
+        assert_eq!(reply(subscriber), format!("1) \"message\"\n2) \"news\"\n3) \"{number}\""));
+    }
+}
+
+#[test]
+fn no_message_is_lost_when_the_relay_stops_or_the_direct_link_returns() {
+    let mut cluster = start(&["main@eu", "main@us", "main@asia", "main@asia"], &[]);
+    cluster.between(&[0, 1], &[2, 3], Way::Slow(Duration::from_millis(20)));
+    cluster.between(&[0], &[1], Way::Reset);
+    let relay = |cluster: &Cluster| {
+        let peer = cluster.peer(0, 1);
+        let (_, relay) = peer.rsplit_once("relay=").expect("a field");
+        relay.parse::<usize>().ok().map(|id| id - 1)
+    };
+    eventually("there is a tunnel", || relay(&cluster).is_some());
+    let first = relay(&cluster).expect("a relay");
+    let mut stop = Some(|| cluster.server(first).send_signal(Signal::TERM));
+    publish_until(&cluster, || {
+        stop.take().into_iter().for_each(|stop| stop());
+        relay(&cluster) == Some(5 - first)
+    });
+    cluster.kill(first);
+    publish_until(&cluster, || relay(cluster.heal()).is_none());
 }

@@ -70,8 +70,8 @@ fn tunnelled(facts: &Facts, _: &Rises) -> Option<Problem> {
              node in between.{listed}"
         ))
         .advice(format!(
-            "Repair the route or the firewall. The nodes then connect directly by themselves. This \
-             tests the link on {}:",
+            "Repair the route or the firewall. The nodes then connect directly by themselves, \
+             within 30 seconds. This tests the link on {}:",
             from.name()
         ))
         .command(probe_command(to.address))

@@ -15,6 +15,11 @@ impl PeerTable {
     pub(crate) fn review_ways(&mut self, me: NodeId, woke_ms: MonoMs, now: Now) {
         let due = self.values_mut().map(|peer| peer.review_way(me, woke_ms, now));
         self.ways_due_ms = due.fold(MonoMs::NEVER, MonoMs::min);
+        let stops = |relay| self.get(&relay).is_some_and(|it| it.service() == Service::Ending);
+        let losing = self.iter().filter(|(_, peer)| peer.relay().is_some_and(stops));
+        for node in losing.map(|(node, _)| *node).collect::<Vec<_>>() {
+            self.get_mut(&node).into_iter().for_each(PeerState::note_relay_stops);
+        }
     }
 
     /// The members that can carry a tunnel to `target`, the nearest one first.

@@ -20,6 +20,9 @@ use tokio::time::{sleep, timeout, timeout_at};
 
 /// How long a request looks for a target although the directory names one that it cannot use.
 pub(crate) const TARGET_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long a link is kept after a tunnel has replaced its way. That way may still work, and the
+/// requests on it would end with an unknown outcome.
+const BYPASSED: Duration = Duration::from_secs(1);
 /// Capacity of a connection within this thread, in each direction.
 const DUPLEX_BYTES: usize = 64 << 10;
 
@@ -177,7 +180,7 @@ impl Links {
         let reason = tokio::select! {
             error = target.run(stream) => error,
             () = goes_down => io::Error::other("it is down"),
-            () = cluster.directory.until_lasting(recovery(&self.node), is_bypassed) => broken_way(),
+            () = cluster.directory.until_lasting(BYPASSED, is_bypassed) => broken_way(),
         };
         tracing::debug!("The link from node {origin:08x} has ended: {reason}");
     }
@@ -229,7 +232,7 @@ impl Links {
                 biased;
                 error = run_remote(&running, &node, &target) => error,
                 () = cluster.directory.until(is_over) => io::Error::other("it is down"),
-                () = cluster.directory.until_lasting(recovery(&node), is_bypassed) => broken_way(),
+                () = cluster.directory.until_lasting(BYPASSED, is_bypassed) => broken_way(),
             };
             tracing::debug!("The link to node {:08x} has ended: {reason}", target.node);
         })
@@ -262,12 +265,6 @@ impl Drop for LinkCloseGuard {
     fn drop(&mut self) {
         self.0.close(ChannelEnd::Broken);
     }
-}
-
-/// How long a link outlives its way. The way may only have stalled, and its requests would end with
-/// an unknown outcome.
-fn recovery(node: &Node) -> Duration {
-    Duration::from_millis(u64::from(node.config().cluster_node_timeout_ms) / 2)
 }
 
 fn broken_way() -> io::Error {

@@ -91,6 +91,13 @@ impl Tunnels<'_> {
         Ok(resume)
     }
 
+    /// The connection that the one of this greeting would replace although it works. That happens
+    /// when a peer leaves a tunnel.
+    pub fn replaced_by(&self, greeting: &Greeting, now: Now) -> Option<ConnectionId> {
+        let peer = self.engine.peers.get(&greeting.node).filter(|it| it.dials_through_tunnel())?;
+        peer.working_incoming(greeting, now)
+    }
+
     /// Returns the address to dial for another member's tunnel; `None` if this node refuses it.
     /// This node has to reach the target directly, so no tunnel runs through a second one.
     pub fn address_for(&self, request: TunnelRequest, now: Now) -> Option<String> {

@@ -2,8 +2,9 @@
 //! again (docs/design/regions.md).
 
 use super::PeerState;
-use crate::caller::Now;
+use crate::caller::{ConnectionId, Now};
 use crate::capabilities::Capability;
+use crate::wire::Greeting;
 use headcount_base::{MonoMs, NodeId};
 
 /// After this much silence, which is three heartbeats at least, a way to a peer counts as broken.
@@ -19,14 +20,14 @@ const PAUSE_MS_MAX: u64 = 8_000;
 /// How long a new tunnel is kept before the direct way is tried. That doubles with each tunnel that
 /// is needed again within the maximum, so a link that keeps failing is soon left alone.
 const KEPT_MS_MIN: u64 = 1_000;
-const KEPT_MS_MAX: u64 = 60_000;
+const KEPT_MS_MAX: u64 = 30_000;
 
 /// Why a tunnel is wanted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Reason {
     /// The peer is not heard. That may end by itself.
     Quiet,
-    /// A dial has failed, or the peer has lost this node's connection.
+    /// A dial has failed, the peer has lost this node's connection, or the relay stops.
     Broken,
 }
 
@@ -89,6 +90,17 @@ impl PeerState {
     /// The address that this node's connection to the peer was dialled at.
     pub(crate) fn dialled_address(&self) -> Option<&str> {
         self.out.as_ref().map(|out| out.address())
+    }
+
+    /// The peer's connection to this node, if the boot of a greeting has just been heard on it.
+    pub(crate) fn working_incoming(&self, greeting: &Greeting, now: Now) -> Option<ConnectionId> {
+        let is_heard = self.heard_ms.is_some_and(|heard_ms| now.mono_ms < heard_ms + RECENT_MS);
+        self.incoming_id().filter(|_| is_heard && self.boot_id == greeting.boot_id)
+    }
+
+    /// Records that the relay of this node's connection to the peer is shutting down.
+    pub(crate) fn note_relay_stops(&mut self) {
+        self.detour.note_broken();
     }
 
     pub(crate) fn wants_tunnel(&self) -> bool {
