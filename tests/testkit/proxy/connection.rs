@@ -166,7 +166,7 @@ impl Route {
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => continue,
                 read => read?,
             };
-            self.shared.bytes.fetch_add(count as u64, Ordering::Relaxed);
+            *self.shared.bytes().entry(self.source).or_default() += count as u64;
             let sent_at = bytes_per_s.map_or_else(Instant::now, |rate| {
                 wire.occupy(Duration::from_secs_f64(count as f64 / rate))
             });

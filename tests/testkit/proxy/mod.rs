@@ -12,8 +12,8 @@ pub use network::{Network, source};
 use std::collections::HashMap;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU16, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU16, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
@@ -57,7 +57,14 @@ impl Ways {
 struct Shared {
     target: AtomicU16,
     ways: watch::Sender<Ways>,
-    bytes: AtomicU64,
+    /// The bytes in both directions, by the IP address that has dialled their connection.
+    bytes: Mutex<HashMap<IpAddr, u64>>,
+}
+
+impl Shared {
+    fn bytes(&self) -> MutexGuard<'_, HashMap<IpAddr, u64>> {
+        self.bytes.lock().expect("no panic while it is held")
+    }
 }
 
 /// A proxy for a port of 127.0.0.1. Dropping the value resets all its connections.
@@ -111,7 +118,12 @@ impl Proxy {
 
     /// Returns the number of bytes that the proxy has taken from both sides.
     pub fn bytes(&self) -> u64 {
-        self.shared.bytes.load(Ordering::Relaxed)
+        self.shared.bytes().values().sum()
+    }
+
+    /// Returns the part of [`Proxy::bytes`] whose connections were dialled from one IP address.
+    pub fn bytes_from(&self, source: IpAddr) -> u64 {
+        self.shared.bytes().get(&source).copied().unwrap_or(0)
     }
 }
 

@@ -44,6 +44,11 @@ impl Network {
         self.proxies.iter().map(Proxy::bytes).sum()
     }
 
+    /// Returns the bytes in both directions of the connections that `from` has dialled to `to`.
+    pub fn bytes_between(&self, from: usize, to: usize) -> u64 {
+        self.proxies[to].bytes_from(source(from))
+    }
+
     /// Opens all directions.
     pub fn open(&self) {
         for proxy in &self.proxies {

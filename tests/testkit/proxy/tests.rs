@@ -72,6 +72,16 @@ fn both_directions_are_forwarded_to_their_ends_and_counted() {
 }
 
 #[test]
+fn bytes_are_counted_for_the_source_that_has_dialled() {
+    let target = Target::new(Way::Open);
+    let [(client, server), other] = [0, 1].map(|node| target.connect(node));
+    transfer(&client, &server, 7);
+    transfer(&server, &client, 20);
+    transfer(&other.0, &other.1, 100);
+    assert_eq!([0, 1, 2].map(|node| target.proxy.bytes_from(source(node))), [27, 100, 0]);
+}
+
+#[test]
 fn a_cut_closes_the_old_and_new_connections_of_one_source() {
     let target = Target::new(Way::Open);
     let [(client, server), other] = [0, 1].map(|node| target.connect(node));
