@@ -27,6 +27,8 @@ pub struct Balancer<'c> {
     split: Option<usize>,
     /// The node that is paused, killed or cut off.
     absent: Option<usize>,
+    /// The replica whose link to its primary is broken. No user reads from it, so audits skip it.
+    stale: Option<usize>,
     /// The node to which the application is connected.
     node: usize,
 }
@@ -42,6 +44,7 @@ impl<'c> Balancer<'c> {
             withdrawn: None,
             split: None,
             absent: None,
+            stale: None,
             node: 0,
         }
     }
@@ -52,6 +55,14 @@ impl<'c> Balancer<'c> {
             Step::Admit => self.withdrawn = None,
             Step::Split(node) => self.split = Some(node),
             Step::Reunite => self.split = None,
+            Step::BreakLink => {
+                self.stale = self.cluster.primary().map(|_| NODES - 1);
+                self.cluster.set_link(true)?;
+            }
+            Step::MendLink => {
+                self.stale = None;
+                self.cluster.set_link(false)?;
+            }
             Step::Apply(fault, node) => {
                 let is_absent = matches!(fault, Fault::Pause | Fault::Kill | Fault::Cut);
                 self.absent = is_absent.then_some(node);
@@ -114,9 +125,11 @@ impl<'c> Balancer<'c> {
     ) -> io::Result<Vec<Vec<Reply>>> {
         let commands: Vec<_> = keys.map(|key| (key.as_str(), command)).collect();
         let mut by_key = vec![Vec::new(); commands.len()];
+        let mut nodes = self.present_nodes();
+        nodes.retain(|node| Some(*node) != self.stale);
         for (commands, by_key) in commands.chunks(PIPELINE).zip(by_key.chunks_mut(PIPELINE)) {
-            for node in self.present_nodes() {
-                let replies = self.call_any(&[node], commands)?;
+            for node in &nodes {
+                let replies = self.call_any(&[*node], commands)?;
                 by_key.iter_mut().zip(replies).for_each(|(all, reply)| all.push(reply));
             }
         }

@@ -20,6 +20,12 @@ pub trait Cluster {
     /// Begins a fault or its repair. It does not wait for the effect, so that the load goes on.
     fn apply(&mut self, fault: Fault, node: usize) -> io::Result<()>;
 
+    /// Makes the link between the first and the last node silent, or lets it carry data again. Only
+    /// [`run_with_broken_link`](super::run_with_broken_link) needs this.
+    fn set_link(&mut self, _is_broken: bool) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
     fn usage(&mut self) -> io::Result<Usage>;
 }
 

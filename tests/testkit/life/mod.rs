@@ -14,5 +14,5 @@ mod workloads;
 pub use absences::{ABSENCES, Absence};
 pub use cluster::{Answer, Cluster, Command, Fault, NODES, Reply, Usage};
 pub use report::{Measure, PhaseReport, Statistic, Wrong};
-pub use run::{Size, run, run_absence};
+pub use run::{Size, run, run_absence, run_with_broken_link};
 pub use workloads::{MIXED, WORKLOADS, Workload};

@@ -1,7 +1,7 @@
 //! What happens to the cluster, and when.
 
 use super::cluster::Fault::{self, Cut, Heal, Kill, Pause, Replace, Restart, Resume, Start};
-use Step::{Admit, Apply, Reunite, Split, Withdraw};
+use Step::{Admit, Apply, BreakLink, MendLink, Reunite, Split, Withdraw};
 
 /// An action of the operator or the load balancer, on the node that it names.
 #[derive(Clone, Copy)]
@@ -15,6 +15,9 @@ pub enum Step {
     /// A third of the users reach only this node, and the others only the two other nodes.
     Split(usize),
     Reunite,
+    /// The first and the last node no longer reach each other. The users are not told.
+    BreakLink,
+    MendLink,
 }
 
 pub struct Phase {
@@ -53,4 +56,12 @@ pub const PHASES: [Phase; 8] = [
         duration_s: 20,
         steps: &[(0, Withdraw(1)), (1, Apply(Kill, 1)), (2, Apply(Replace, 1)), (2, Admit)],
     },
+];
+
+/// The second node reaches both ends of the link. The first phase has the time in which the nodes
+/// notice the fault, and the next one is longer than the expiry times of sessions and heartbeats.
+pub const BROKEN_LINK: [Phase; 3] = [
+    Phase { name: "link breaks", duration_s: 8, steps: &[(0, BreakLink)] },
+    Phase { name: "link broken", duration_s: 32, steps: &[] },
+    Phase { name: "link mended", duration_s: 16, steps: &[(0, MendLink)] },
 ];

@@ -4,7 +4,7 @@ use super::absences::{Absence, PERIOD_S};
 use super::balancer::Balancer;
 use super::cluster::{Cluster, Usage};
 use super::lag::Probe;
-use super::phases::{PHASES, Phase, Step, WARM_UP};
+use super::phases::{BROKEN_LINK, PHASES, Phase, Step, WARM_UP};
 use super::report::{PhaseReport, Sample};
 use super::workloads::{Application, Workload};
 use std::io;
@@ -40,9 +40,19 @@ pub fn run(
     workload: &Workload,
     size: Size,
 ) -> io::Result<Vec<PhaseReport>> {
-    let mut life = Life::new(cluster, workload, size)?;
-    life.run_phase(&WARM_UP, &[])?;
-    PHASES.iter().map(|phase| life.report(phase, &[])).collect()
+    Life::new(cluster, workload, size)?.live(PHASES.iter())
+}
+
+/// Runs the phases of [`run`], and then those in which one link is broken.
+///
+/// # Errors
+/// Fails like [`run`].
+pub fn run_with_broken_link(
+    cluster: &mut dyn Cluster,
+    workload: &Workload,
+    size: Size,
+) -> io::Result<Vec<PhaseReport>> {
+    Life::new(cluster, workload, size)?.live(PHASES.iter().chain(&BROKEN_LINK))
 }
 
 /// Runs the workload on an empty cluster, of which a node is away for `duration_s`. Returns reports
@@ -81,6 +91,12 @@ impl<'c> Life<'c> {
     fn new(cluster: &'c mut dyn Cluster, workload: &Workload, size: Size) -> io::Result<Life<'c>> {
         let (empty, application) = (cluster.usage()?, (workload.start)(size));
         Ok(Life { balancer: Balancer::new(cluster), application, size, probe: None, empty })
+    }
+
+    /// Runs the warm-up and then these phases.
+    fn live<'p>(mut self, phases: impl Iterator<Item = &'p Phase>) -> io::Result<Vec<PhaseReport>> {
+        self.run_phase(&WARM_UP, &[])?;
+        phases.map(|phase| self.report(phase, &[])).collect()
     }
 
     /// Runs a phase, and checks the data at its end.
