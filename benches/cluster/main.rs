@@ -1,10 +1,10 @@
 //! Measures a cluster of three nodes that all accept writes: its life under faults, its cost, its
 //! replication lag, its memory and its recovery from partitions. It also measures many nodes at
 //! rest, nodes that divide the keys among them, what forwarding between these costs, how keys move,
-//! and events and history.
+//! events and history, and nodes in three regions.
 //!
-//! `cargo bench --bench cluster` takes about 45 minutes and stores the results in
-//! docs/benchmarks/three-nodes.md. `-- cost`, or the name of another part, measures only that part.
+//! `cargo bench --bench cluster` takes about an hour and stores the results in docs/benchmarks and
+//! docs/operate/regions.md. `-- cost`, or the name of another part, measures only that part.
 //! docs/benchmarks/running.md has the options.
 //!
 //! All nodes run on this machine, as does the load generator, whose CPU time is not counted.
@@ -25,11 +25,13 @@ mod moves;
 mod poll;
 mod quorum;
 mod recording;
+mod regions;
 
 use headcount_bench_support as tools;
 use headcount_testkit::life::Size;
 use std::error::Error;
-use tools::parts::Part;
+use tools::document;
+use tools::parts::{self, Part};
 
 /// Size of a run.
 pub struct Extent {
@@ -49,6 +51,10 @@ pub struct Extent {
     dead_s: u64,
     /// The load and the duration of the part `life`.
     life: Size,
+    /// Time for which a load runs in three regions, in seconds.
+    regions_s: u64,
+    /// Number of times that a command or a lag is measured between regions.
+    far_samples: usize,
 }
 
 const FULL: Extent = Extent {
@@ -60,6 +66,8 @@ const FULL: Extent = Extent {
     repeats: 3,
     dead_s: 90,
     life: Size { requests_per_s: 50, burst: 1, members_per_request: 40, duration_percent: 100 },
+    regions_s: 8,
+    far_samples: 21,
 };
 const QUICK: Extent = Extent {
     turns: 2,
@@ -70,6 +78,8 @@ const QUICK: Extent = Extent {
     repeats: 1,
     dead_s: 10,
     life: Size { requests_per_s: 20, burst: 1, members_per_request: 5, duration_percent: 5 },
+    regions_s: 1,
+    far_samples: 3,
 };
 
 const PARTS: [Part<Extent>; 16] = [
@@ -91,6 +101,13 @@ const PARTS: [Part<Extent>; 16] = [
     ("recording", recording::measure),
 ];
 
+const REGIONS_PARTS: [Part<Extent>; 2] =
+    [("regions", regions::compare), ("regions-life", life::compare_in_regions)];
+const REGIONS_GUIDE_PARTS: [Part<Extent>; 2] =
+    [("regions-latency", regions::latency::measure), ("regions-limit", regions::limit::measure)];
+
 fn main() -> Result<(), Box<dyn Error>> {
-    tools::parts::run("cluster", &tools::document::THREE_NODES, (FULL, QUICK), &PARTS)
+    parts::run("cluster", &document::THREE_NODES, (FULL, QUICK), &PARTS)?;
+    parts::run("cluster", &document::REGIONS, (FULL, QUICK), &REGIONS_PARTS)?;
+    parts::run("cluster", &document::REGIONS_GUIDE, (FULL, QUICK), &REGIONS_GUIDE_PARTS)
 }

@@ -10,7 +10,7 @@ const PREFACE: &str = "Each part below is written by the command that it names. 
     noisy: what counts is the ratio within one run, of which the two sides took turns.\n\
     [Running the benchmarks](running.md) has the options and methods.";
 
-/// A document in docs/benchmarks.
+/// A document, with its path from docs/benchmarks.
 pub struct Document {
     pub file: &'static str,
     pub title: &'static str,
@@ -20,6 +20,10 @@ pub const ONE_NODE: Document = Document { file: "one-node.md", title: "One node,
 pub const THREE_NODES: Document =
     Document { file: "three-nodes.md", title: "Three nodes, measured" };
 pub const LIFE: Document = Document { file: "life.md", title: "The life of a cluster, measured" };
+pub const REGIONS: Document = Document { file: "regions.md", title: "Three regions, measured" };
+/// The operator's guide has the figures by which its reader chooses a level for each key.
+pub const REGIONS_GUIDE: Document =
+    Document { file: "../operate/regions.md", title: "Run in several regions" };
 pub const DURABILITY: Document = Document { file: "durability.md", title: "Durability, measured" };
 pub const LINEARIZABLE: Document =
     Document { file: "linearizable.md", title: "Linearizable keys, measured" };

@@ -1,7 +1,7 @@
 //! Measures what the long absence of a node costs the others. Each kind of absence has a cluster of
 //! its own, and all run at the same time.
 
-use super::cluster::RealCluster;
+use super::cluster::{Layout, RealCluster};
 use super::tables::cell;
 use super::{STAGGER, Side};
 use crate::Extent;
@@ -63,7 +63,8 @@ fn row(absence: &Absence, size: Size) -> io::Result<Vec<String>> {
     let flags = format!(" {LIMITS}");
     let third =
         flags.clone() + if absence.is_in_other_group { " --cluster-group other" } else { "" };
-    let mut cluster = RealCluster::start(&Side::Headcount, [&flags, &flags, &third])?;
+    let mut cluster =
+        RealCluster::start(&Side::Headcount, Layout::Zones, [&flags, &flags, &third])?;
     let reports = life::run_absence(&mut cluster, &MIXED, size, absence, DURATION_S)?;
     let [phases @ .., back] = &reports;
     let costs =

@@ -12,7 +12,7 @@ mod tables;
 use super::tools::server::{Program, Server, redis_programs};
 use super::tools::{document, parts, selection};
 use super::{Extent, FULL};
-use cluster::RealCluster;
+use cluster::{Layout, RealCluster};
 use headcount_testkit::life::{self, PhaseReport, Size, WORKLOADS, Workload};
 use headcount_testkit::{Kind, Launch};
 use std::ffi::OsString;
@@ -55,18 +55,9 @@ struct Outcome {
 /// # Errors
 /// Fails if a server ends or stops answering. Wrong results are only counted.
 pub fn compare(extent: &Extent) -> io::Result<String> {
-    selection::check(&WORKLOADS.map(|workload| workload.name.to_owned()))?;
-    let size = Size {
-        requests_per_s: selection::number("rate")?.unwrap_or(extent.life.requests_per_s),
-        duration_percent: selection::number("duration")?
-            .map_or(extent.life.duration_percent, |percent| percent as u64),
-        ..extent.life
-    };
-    let others: Vec<Side> = redis_programs().into_iter().map(Side::Redis).collect();
-    let versions = others.iter().map(|side| Server::start(side.launch())?.version());
-    let versions = versions.collect::<io::Result<Vec<_>>>()?;
-    let sides: Vec<Side> = [Side::Headcount].into_iter().chain(others).collect();
-    let outcomes = run_all(&sides, size)?;
+    let size = size(extent)?;
+    let (sides, versions) = sides()?;
+    let outcomes = run_all(&sides, Layout::Zones, size)?;
 
     let details = tables::details(&outcomes, &versions);
     println!("{details}");
@@ -77,10 +68,45 @@ pub fn compare(extent: &Extent) -> io::Result<String> {
     Ok(tables::overview(&outcomes, &versions, size))
 }
 
-fn run_all(sides: &[Side], size: Size) -> io::Result<Vec<Outcome>> {
+/// Returns the overview of a life in three regions. All other statistics are only printed.
+///
+/// # Errors
+/// Fails like [`compare`].
+pub fn compare_in_regions(extent: &Extent) -> io::Result<String> {
+    let size = size(extent)?;
+    let (sides, versions) = sides()?;
+    let outcomes = run_all(&sides, Layout::Regions, size)?;
+    println!("{}", tables::details(&outcomes, &versions));
+    Ok(tables::overview_of_regions(&outcomes, &versions, size))
+}
+
+/// Returns the size of a run, as the options have changed it.
+fn size(extent: &Extent) -> io::Result<Size> {
+    Ok(Size {
+        requests_per_s: selection::number("rate")?.unwrap_or(extent.life.requests_per_s),
+        duration_percent: selection::number("duration")?
+            .map_or(extent.life.duration_percent, |percent| percent as u64),
+        ..extent.life
+    })
+}
+
+/// Returns all sides, of which Headcount is the first, and the versions of the others.
+fn sides() -> io::Result<(Vec<Side>, Vec<String>)> {
+    let others: Vec<Side> = redis_programs().into_iter().map(Side::Redis).collect();
+    let versions = others.iter().map(|side| Server::start(side.launch())?.version());
+    let versions = versions.collect::<io::Result<Vec<_>>>()?;
+    Ok(([Side::Headcount].into_iter().chain(others).collect(), versions))
+}
+
+fn run_all(sides: &[Side], layout: Layout, size: Size) -> io::Result<Vec<Outcome>> {
+    selection::check(&WORKLOADS.map(|workload| workload.name.to_owned()))?;
+    let live = match layout {
+        Layout::Zones => life::run,
+        Layout::Regions => life::run_with_broken_link,
+    };
     let run = |workload: &Workload, side| {
-        let reports =
-            RealCluster::start(side, [""; 3]).and_then(|mut it| life::run(&mut it, workload, size));
+        let cluster = RealCluster::start(side, layout, [""; 3]);
+        let reports = cluster.and_then(|mut it| live(&mut it, workload, size));
         reports.map_err(|error| io::Error::other(format!("{}: {error}", workload.name)))
     };
     thread::scope(|scope| {

@@ -14,6 +14,12 @@ const OVERVIEW: [Topic; 3] = [
     Topic("wrong results", None),
 ];
 
+const REGIONS: [Topic; 3] = [
+    Topic("bytes between regions per request", Some(Measure::PeerBytes)),
+    Topic("longest lag, ms", Some(Measure::LagMs)),
+    Topic("wrong results", None),
+];
+
 const DETAILS: [Topic; 9] = [
     Topic("CPU, µs", Some(Measure::CpuNs)),
     Topic("to peers, B", Some(Measure::PeerBytes)),
@@ -27,12 +33,12 @@ const DETAILS: [Topic; 9] = [
 ];
 
 /// Returns one table with a column for each phase of the nodes, and one for each other side.
-pub fn overview(outcomes: &[Outcome], versions: &[String], size: Size) -> String {
+fn by_phase(topics: &[Topic], outcomes: &[Outcome], versions: &[String], size: Size) -> String {
     let phases = outcomes[0].sides[0].iter().map(|report| report.phase);
     let head: Vec<&str> =
         [""].into_iter().chain(versions.iter().map(String::as_str)).chain(phases).collect();
     let mut rows = Vec::new();
-    for Topic(title, measure) in OVERVIEW {
+    for &Topic(title, measure) in topics {
         rows.push([vec![format!("**{title}**")], vec![String::new(); head.len() - 1]].concat());
         for Outcome { workload, sides } in outcomes {
             let others = sides[1..].iter().map(|reports| summary(reports, measure));
@@ -48,6 +54,10 @@ pub fn overview(outcomes: &[Outcome], versions: &[String], size: Size) -> String
         ),
         false => String::new(),
     };
+    table(&head, &rows) + &warning
+}
+
+pub fn overview(outcomes: &[Outcome], versions: &[String], size: Size) -> String {
     format!(
         "## The life of a cluster\n\nThree nodes of Headcount go through the phases from left to right, with {} requests a second \
          and expiry times of seconds. So does a primary with two replicas, whose column has the healthy value and, in brackets, \
@@ -56,9 +66,20 @@ pub fn overview(outcomes: &[Outcome], versions: &[String], size: Size) -> String
          **↑ marks what still grows at the end of a phase.** A key is *endless* if it does not expire, a session *back* \
          if it is valid after its logout, and a session or member *lost* if it is gone too early. \
          The workloads provoke these races, and the phases differ in length, so the counts are no rates. \
-         [CPU time, disk, resident memory, waits and lag](life.md); [the method](running.md#the-life-of-a-cluster).\n\n{}{warning}",
+         [CPU time, disk, resident memory, waits and lag](life.md); [the method](running.md#the-life-of-a-cluster).\n\n{}",
         size.requests_per_s,
-        table(&head, &rows)
+        by_phase(&OVERVIEW, outcomes, versions, size)
+    )
+}
+
+pub fn overview_of_regions(outcomes: &[Outcome], versions: &[String], size: Size) -> String {
+    format!(
+        "## The life of a cluster\n\n\
+         One node in each region goes through [the usual phases](running.md#the-life-of-a-cluster), with {} requests a second. \
+         Then the link\nbetween eu and ap turns silent, while us reaches both. The columns of the other servers have the healthy \
+         value and, in brackets, the\nhighest, or the sum of all wrong results. ↑ marks what still grows at the end of a phase.\n\n{}",
+        size.requests_per_s,
+        by_phase(&REGIONS, outcomes, versions, size)
     )
 }
 

@@ -1,0 +1,51 @@
+//! Measures how long a write in eu takes to become visible in the other regions.
+
+use super::deployment::{Deployment, Plan};
+use super::map::REGIONS;
+use super::requests::{call, format_ms};
+use crate::Extent;
+use crate::poll::{PATIENCE, until};
+use crate::tools::server::redis_programs;
+use crate::tools::{median, table};
+use headcount_client::Reply;
+use headcount_testkit::random::Random;
+use std::io;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+/// Poll interval for a server that does not have the write yet.
+const LOOK: Duration = Duration::from_micros(500);
+
+pub fn compare(extent: &Extent) -> io::Result<String> {
+    let mut rows = Vec::new();
+    for program in redis_programs() {
+        let servers = Deployment::redis(&program, None)?;
+        rows.push(row(&servers.servers[0].version()?, &servers, extent)?);
+    }
+    for (name, has_labels) in [("3 nodes", true), ("3 nodes without labels", false)] {
+        let servers = Deployment::headcount(Plan { has_labels, ..Plan::THREE_NODES })?;
+        rows.push(row(name, &servers, extent)?);
+    }
+    Ok(format!(
+        "## Lag\n\nMilliseconds from a SET in eu until GET shows it in another region, on servers at rest. Medians of {} writes.\n\n{}",
+        extent.far_samples,
+        table(&["", "us, 40 ms away", "ap, 120 ms away"], &rows)
+    ))
+}
+
+fn row(name: &str, servers: &Deployment, extent: &Extent) -> io::Result<Vec<String>> {
+    let (mut clients, mut random) = (servers.clients()?, Random::new(1, 0));
+    let mut lags_ms = vec![Vec::new(); REGIONS.len() - 1];
+    for value in 0..extent.far_samples {
+        sleep(Duration::from_millis(random.below(100)));
+        let (start, written) = (Instant::now(), [Reply::Bulk(value.to_string().into_bytes())]);
+        call(&mut clients[0], &[format!("SET lag {value}")])?;
+        // The nearer region is polled first, so the wait for it does not count for the other.
+        for (reader, lags_ms) in clients[1..].iter_mut().zip(&mut lags_ms) {
+            until(PATIENCE, LOOK, || Ok(call(reader, &["GET lag".to_owned()])? == written))?;
+            lags_ms.push(start.elapsed().as_secs_f64() * 1_000.0);
+        }
+    }
+    let medians = lags_ms.iter().map(|lags_ms| format_ms(median(lags_ms)));
+    Ok([name.to_owned()].into_iter().chain(medians).collect())
+}
