@@ -2,7 +2,8 @@
 
 use super::deployment::{Deployment, Plan};
 use super::map::REGIONS;
-use super::requests::{call, format_ms};
+use super::requests::{call, format_ms, pace};
+use super::traffic::PER_S;
 use crate::Extent;
 use crate::poll::{PATIENCE, until};
 use crate::tools::server::redis_programs;
@@ -10,7 +11,8 @@ use crate::tools::{median, table};
 use headcount_client::Reply;
 use headcount_testkit::random::Random;
 use std::io;
-use std::thread::sleep;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
 
 /// Poll interval for a server that does not have the write yet.
@@ -27,13 +29,36 @@ pub fn compare(extent: &Extent) -> io::Result<String> {
         rows.push(row(name, &servers, extent)?);
     }
     Ok(format!(
-        "## Lag\n\nMilliseconds from a SET in eu until GET shows it in another region, on servers at rest. Medians of {} writes.\n\n{}",
+        "## Lag\n\nMilliseconds from a SET in eu until GET shows it in another region, at rest and beside {PER_S} INCRs a second. \
+         Medians of {} writes.\n\n{}",
         extent.far_samples,
-        table(&["", "us, 40 ms away", "ap, 120 ms away"], &rows)
+        table(
+            &["", "us, 40 ms away", "ap, 120 ms away", "us, under load", "ap, under load"],
+            &rows
+        )
     ))
 }
 
 fn row(name: &str, servers: &Deployment, extent: &Extent) -> io::Result<Vec<String>> {
+    let at_rest = lags(servers, extent)?;
+    let is_done = AtomicBool::new(false);
+    let under_load = thread::scope(|scope| {
+        let load = scope.spawn(|| {
+            let mut writers = servers.writers()?;
+            while !is_done.load(Ordering::Relaxed) {
+                pace(&mut writers, PER_S, 1, || "INCR views".to_owned())?;
+            }
+            Ok(())
+        });
+        let lags = lags(servers, extent);
+        is_done.store(true, Ordering::Relaxed);
+        load.join().expect("a load without a panic").and(lags)
+    })?;
+    Ok([vec![name.to_owned()], at_rest, under_load].concat())
+}
+
+/// Returns the median lag to each of the other regions.
+fn lags(servers: &Deployment, extent: &Extent) -> io::Result<Vec<String>> {
     let (mut clients, mut random) = (servers.clients()?, Random::new(1, 0));
     let mut lags_ms = vec![Vec::new(); REGIONS.len() - 1];
     for value in 0..extent.far_samples {
@@ -46,6 +71,5 @@ fn row(name: &str, servers: &Deployment, extent: &Extent) -> io::Result<Vec<Stri
             lags_ms.push(start.elapsed().as_secs_f64() * 1_000.0);
         }
     }
-    let medians = lags_ms.iter().map(|lags_ms| format_ms(median(lags_ms)));
-    Ok([name.to_owned()].into_iter().chain(medians).collect())
+    Ok(lags_ms.iter().map(|lags_ms| format_ms(median(lags_ms))).collect())
 }

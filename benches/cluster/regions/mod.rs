@@ -19,6 +19,6 @@ use std::io;
 /// Fails if a server ends or returns an error.
 pub fn compare(extent: &Extent) -> io::Result<String> {
     let sections = [traffic::compare, lag::compare, forwarding::compare];
-    let sections = sections.iter().map(|measure| measure(extent).inspect(|it| println!("{it}")));
+    let sections = sections.iter().map(|measure| measure(extent));
     Ok(sections.collect::<io::Result<Vec<_>>>()?.join("\n"))
 }

@@ -58,7 +58,7 @@ pub fn time_ms(client: &mut Client, lines: &[String]) -> io::Result<(f64, Reply)
     Ok((start.elapsed().as_secs_f64() * 1_000.0, last))
 }
 
-/// Formats milliseconds, with a decimal only where it matters.
+/// Formats milliseconds, with a decimal only where it matters. No time is shown as zero.
 pub fn format_ms(ms: f64) -> String {
-    if ms < 10.0 { format!("{ms:.1}") } else { format!("{ms:.0}") }
+    if ms < 10.0 { format!("{:.1}", ms.max(0.1)) } else { format!("{ms:.0}") }
 }

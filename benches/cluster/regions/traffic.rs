@@ -11,7 +11,7 @@ use std::io;
 use std::thread::sleep;
 use std::time::{Duration, SystemTime};
 
-const PER_S: usize = 2_000;
+pub const PER_S: usize = 2_000;
 const COUNTERS: usize = 1_000;
 const USERS: usize = 10_000;
 /// The load runs for this long before its bytes are counted.
