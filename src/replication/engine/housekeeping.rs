@@ -17,6 +17,9 @@ use std::collections::BTreeSet;
 
 impl ReplicationEngine {
     pub(super) fn run_housekeeping(&mut self, keyspace: &Keyspace, now: Now) {
+        if self.gate.is_open() {
+            self.peers.note_used_encodings();
+        }
         self.review_writers(keyspace, now);
         self.begin_closing(keyspace, now);
         self.go_on_closing(keyspace, now);

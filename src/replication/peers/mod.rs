@@ -59,6 +59,9 @@ pub(crate) struct PeerTable {
     ways_due_ms: MonoMs,
     counts: PeerCounts,
     capabilities: Arc<MemberCapabilities>,
+    /// The encodings that clients' writes have used. A node that joins has to read them anyway, so
+    /// they stay in use while its notice is on its way.
+    used_encodings: u64,
 }
 
 /// Statistics for INFO.
@@ -96,7 +99,12 @@ impl PeerTable {
 
     /// Returns the peer with this node id, and adds it if it was not known.
     fn get_or_add(&mut self, node: NodeId, address: &str, now: Now) -> &mut PeerState {
-        self.of_nodes.entry(node).or_insert_with(|| PeerState::new(address, now))
+        let used = self.used_encodings & self.capabilities.common_encodings();
+        self.of_nodes.entry(node).or_insert_with(|| {
+            let mut peer = PeerState::new(address, now);
+            peer.capabilities = peer.capabilities.with_stored(used);
+            peer
+        })
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&NodeId, &PeerState)> {
@@ -162,6 +170,13 @@ impl PeerTable {
     pub(crate) fn publish_capabilities(&self) {
         self.capabilities
             .publish(self.iter().map(|(node, peer)| (*node, peer.capabilities)).collect());
+    }
+
+    /// Records which encodings are in use. The caller serves clients.
+    pub(crate) fn note_used_encodings(&mut self) {
+        if self.values().any(|peer| peer.has_sent_view) {
+            self.used_encodings = self.capabilities.common_encodings();
+        }
     }
 
     /// Takes over what [`MemberCapabilities::common_encodings`] has returned in an earlier boot.
