@@ -244,7 +244,8 @@ pub(crate) async fn introduce(
         false => Err(PeerRefusal::NotReady),
     })?;
     let dialler = HandshakeClient::new(config.cluster_secret.as_bytes(), rand::random(), greeting);
-    let answer = timeout(HANDSHAKE_TIMEOUT, wire.handshake(dialler)).await;
+    let replaces_tunnel = shared.engine(|engine, _| engine.tunnels().leads_to(address));
+    let answer = timeout(HANDSHAKE_TIMEOUT, wire.handshake(dialler, replaces_tunnel)).await;
     let (peer, resume) = answer.map_err(|_| ConnectionError::Silent)??;
     Ok(Introduced { id, peer, resume, wire })
 }

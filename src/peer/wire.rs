@@ -15,6 +15,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 /// Number of bytes for which there is room in each read.
 const READ_BYTES: usize = 64 << 10;
+/// More bytes than the largest packet has, even a jumbo frame.
+const PADDING_BYTES: usize = 10 << 10;
 
 /// Why a connection has ended.
 #[derive(Debug, thiserror::Error)]
@@ -169,11 +171,21 @@ impl FramedSocket {
     }
 
     /// Runs the dialler's side of the handshake. Returns the greeting of the peer that has admitted
-    /// this node, and the position from which this node's batch log continues.
+    /// this node, and the position from which this node's batch log continues. A handshake that
+    /// `is_padded` fails on a link that drops large packets.
     pub(crate) async fn handshake(
         &mut self,
         dialler: HandshakeClient,
+        is_padded: bool,
     ) -> Result<(Greeting, Resume), ConnectionError> {
+        let hello = dialler.hello();
+        self.send(&hello).await?;
+        if is_padded {
+            // The peer skips the duplicates of a frame.
+            let duplicate = hello.encode(0);
+            self.stream.write_all(&duplicate.repeat(PADDING_BYTES / duplicate.len())).await?;
+            self.stream.flush().await?;
+        }
         let challenged = self.prove(dialler).await?;
         Ok(challenged.answered(&self.receive().await?)?)
     }
@@ -183,6 +195,7 @@ impl FramedSocket {
         &mut self,
         dialler: HandshakeClient<impl DialPurpose>,
     ) -> Result<(), ConnectionError> {
+        self.send(&dialler.hello()).await?;
         let challenged = self.prove(dialler).await?;
         Ok(challenged.admitted(&self.receive().await?)?)
     }
@@ -191,7 +204,6 @@ impl FramedSocket {
         &mut self,
         dialler: HandshakeClient<P>,
     ) -> Result<Challenged, ConnectionError> {
-        self.send(&dialler.hello()).await?;
         let (challenged, proof) = dialler.challenged(&self.receive().await?)?;
         self.send(&proof).await?;
         Ok(challenged)

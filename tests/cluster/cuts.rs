@@ -124,7 +124,7 @@ fn who_is_heard_and_hears_nobody_counts_too() {
 }
 
 /// Returns 1,000 characters that hardly compress.
-fn noise(seed: u64) -> String {
+pub fn noise(seed: u64) -> String {
     let words = (0..63).map(|word: u64| (seed << 6 | word).to_le_bytes());
     words.map(|word| format!("{:016x}", xxhash_rust::xxh3::xxh3_64(&word))).collect()
 }

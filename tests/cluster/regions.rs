@@ -233,3 +233,39 @@ fn no_message_is_lost_when_the_relay_stops_or_the_direct_link_returns() {
     cluster.kill(first);
     publish_until(&cluster, || relay(cluster.heal()).is_none());
 }
+
+#[test]
+fn one_direction_of_a_link_is_bridged() {
+    let cluster = start(&["main@", "main@", "b@"], &[]);
+    cluster.network.set(0, 1, Way::Silent);
+    assert_eq!(last(&mut client(&cluster, 0), &["INCR views", "WAIT 1 0"]), "(integer) 1");
+    assert!(cluster.peer(0, 1).ends_with("relay=00000003"));
+}
+
+#[test]
+fn a_command_does_not_wait_in_a_tunnel_that_has_died_as_the_direct_link_returned() {
+    let cluster = start(&["main@eu", "b@us", "main@asia"], &["--cluster-node-timeout", "60000"]);
+    give(&cluster, (8_192, 16_383), 1);
+    cluster.between(&[0], &[1], Way::Reset);
+    await_relay(&cluster, [0, 1], Some(2));
+    let reader = &mut client(&cluster, 0);
+    eventually("commands use the tunnel", || call(reader, "GET {a}views") == "(nil)");
+    cluster.between(&[0], &[2], Way::Silent);
+    send(reader, &["GET {a}views"]);
+    cluster.between(&[0], &[1], Way::Open);
+    assert_eq!(reply(reader), "(nil)");
+}
+
+#[test]
+fn a_client_stays_with_the_far_node_while_the_near_one_lacks_its_writes() {
+    let cluster = start(&["main@eu", "b@us", "b@asia"], &[]);
+    give(&cluster, (8_192, 16_383), 1);
+    cluster.network.set(1, 2, Way::Throttled { bytes_per_s: 20_000, delay: Duration::ZERO });
+    let [writer, other] = &mut [0, 0].map(|node| client(&cluster, node));
+    let noise: String = (0..1_000).map(crate::cuts::noise).collect();
+    assert_eq!(last(writer, &[&format!("SET {{a}}large {noise}"), "SET {a}mine 1"]), "OK");
+    assert_eq!(call(&mut client(&cluster, 2), "CONFIG SET cluster-region eu"), "OK");
+    eventually("other clients use the near node", || call(other, "GET {a}mine") == "(nil)");
+    assert_eq!(pipeline(writer, &["GET {a}mine"]), ["\"1\""]);
+    assert_eq!(call(writer, "INCR {a}mine"), "(integer) 2");
+}

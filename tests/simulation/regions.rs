@@ -6,7 +6,7 @@ use crate::engines::at;
 use crate::simulator::profiles::{REGIONS, REGIONS_AND_MOVES};
 use crate::simulator::runner::explore;
 use headcount_crdt::{Deadline, MemberDeadline};
-use headcount_replication::Copies;
+use headcount_replication::{Capability, Copies};
 use headcount_store::Missing;
 use world::World;
 
@@ -233,4 +233,16 @@ fn one_copy_of_the_data_enters_a_region() {
     }
     let bytes = fetched_bytes(5, &[0, 1, 2], &[0, 0]);
     assert!(bytes < copy / 4, "{bytes} bytes although a node of the region has the data");
+}
+
+/// Otherwise an EXPIRE that overtakes its key meanwhile would leave that key for ever.
+#[test]
+fn the_offers_of_deadlines_stay_in_use_while_a_far_node_joins() {
+    let mut world = World::start(1, &[0, 1], true);
+    let new = world.add(2);
+    world.run_with(4_000, |world| {
+        let capabilities = |node| world.node(node).engine.handles().capabilities;
+        assert!((0..new).all(|node| capabilities(node).all_read(Capability::DeadlineOffers)));
+    });
+    assert!(world.serves(new));
 }

@@ -16,7 +16,7 @@ impl ReplicationEngine {
     /// Closes the connections of silent peers, because a connection across a network partition
     /// reports no error. A new connection succeeds as soon as the network is back.
     pub(super) fn close_silent_connections(&mut self, now: Now) {
-        self.peers.review_ways(self.settings().node, self.ticks.woke_ms(), now);
+        self.peers.review_ways(self.ticks.woke_ms(), now);
         self.peers.close_silent(self.silence_limits(), self.ticks.woke_ms(), now);
     }
 

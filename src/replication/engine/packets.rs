@@ -20,6 +20,10 @@ impl ReplicationEngine {
             Packet::Notice(notice) => self.receive_notice(node, notice, now),
             Packet::Quorum(it) => return self.receive_for_quorum(keyspace, node, it, now),
             Packet::Appointment(()) => self.accept_appointment(now),
+            Packet::Unheard(()) => {
+                peer.note_unheard(self.ticks.woke_ms(), now);
+                self.ticks.wake_soon();
+            }
             Packet::Marks(marks) => {
                 let needs = marks.needs.clone();
                 peer.marked(marks);

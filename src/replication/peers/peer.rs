@@ -350,7 +350,6 @@ impl PeerState {
     /// whose epoch is `epoch`.
     pub(crate) fn acknowledged(&mut self, ack: &Ack, epoch: u32, now: Now) -> bool {
         self.clock.offset.note(ack, now);
-        self.detour.unheard_ms = ack.echo_age_ms;
         ack.epoch == epoch && self.position.acknowledged(ack)
     }
 

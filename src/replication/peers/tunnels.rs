@@ -11,9 +11,9 @@ use xxhash_rust::xxh3::xxh3_64;
 const SAME_TRIP_MS: u64 = 20;
 
 impl PeerTable {
-    /// Checks for each peer whether the way of the node `me` to it still works.
-    pub(crate) fn review_ways(&mut self, me: NodeId, woke_ms: MonoMs, now: Now) {
-        let due = self.values_mut().map(|peer| peer.review_way(me, woke_ms, now));
+    /// Checks for each peer whether the way to it still works.
+    pub(crate) fn review_ways(&mut self, woke_ms: MonoMs, now: Now) {
+        let due = self.values_mut().map(|peer| peer.review_way(woke_ms, now));
         self.ways_due_ms = due.fold(MonoMs::NEVER, MonoMs::min);
         let stops = |relay| self.get(&relay).is_some_and(|it| it.service() == Service::Ending);
         let losing = self.iter().filter(|(_, peer)| peer.relay().is_some_and(stops));

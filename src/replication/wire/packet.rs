@@ -85,6 +85,8 @@ packets! { 'p;
     Appointment(()) = [0xf7; 5],
     /// A question or an answer of SYNCED.
     Synced(SyncedMessage) = [0xf6; 5],
+    /// Says that the sender has not heard the receiver for a while.
+    Unheard(()) = [0xf5; 5],
 }
 
 impl<'p> Packet<'p> {
@@ -127,6 +129,7 @@ impl<'p> Packet<'p> {
         match self {
             Packet::SlotMap(_) | Packet::Recorder(_) | Packet::Marks(_) | Packet::Quorum(_) => true,
             Packet::Appointment(())
+            | Packet::Unheard(())
             | Packet::Notice(_)
             | Packet::AckRequest(())
             | Packet::Standing(_)

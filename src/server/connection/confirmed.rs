@@ -7,6 +7,7 @@ use super::exchange::Writes;
 use super::waiting::elapsed;
 use super::{Connection, End};
 use crate::link::{Channel, ChannelEvent};
+use headcount_base::MonoMs;
 use headcount_command::AwaitConfirmed;
 use headcount_command::request::forwarding::Part;
 use headcount_command::request::merge::integers;
@@ -18,8 +19,10 @@ use std::time::Instant;
 
 /// How long after the timeout the answer of another node is still awaited.
 const LATE_MS: u64 = 500;
-/// How long a client waits for its writes to reach the node that has replaced their target.
+/// How long a client waits for its writes to reach the node that has replaced their target, and
+/// how long it stays with the former one if they have not.
 const HAND_OVER_MS: u64 = 1_000;
+const KEPT_MS: u64 = 10_000;
 
 impl Connection<'_> {
     /// Waits until enough nodes have confirmed this connection's writes, and replies with their
@@ -64,24 +67,35 @@ impl Connection<'_> {
         self.send().await
     }
 
-    /// Waits until the target of the `next` channel has what the client has written on its `former`
-    /// one, so that the client goes on seeing its own writes. A node of the client's region
-    /// replaces a far one as soon as it serves, and may be half a round trip behind.
-    pub(super) async fn await_hand_over(
+    /// Returns the channel for a group whose target has changed: the `next` one if its node has the
+    /// client's writes, and otherwise that of the `former` handle. A node of the client's region
+    /// replaces a far one as soon as it serves, and may be behind.
+    pub(super) async fn hand_over(
         &mut self,
-        former: &Rc<Channel>,
-        next: &Channel,
-    ) -> Result<(), End> {
-        let nodes = former.link.target.zip(next.link.target).filter(|(one, other)| one != other);
+        former: usize,
+        next: Rc<Channel>,
+    ) -> Result<Rc<Channel>, End> {
+        let Some(handle) = self.handles.get(former) else { return Ok(next) };
+        let (channel, links) = (handle.channel.clone(), &self.shared.links);
+        let nodes = channel.link.target.zip(next.link.target).filter(|(one, other)| one != other);
         let online = nodes.zip(self.shared.node.cluster.as_ref()).map(|(nodes, cluster)| {
             cluster.directory.read(|listings| listings.online_beside(nodes.into()))
         });
-        if let Some(online @ 2..) = online.filter(|_| former.is_open()) {
+        let mut stays = false;
+        if let Some(online @ 2..) = online.filter(|_| channel.is_open()) {
+            if links.now_ms() < handle.kept_until_ms {
+                return Ok(channel);
+            }
             let what = Confirmation::InMemory { count: online - 1, copies: Copies::Nodes };
             let wait = AwaitConfirmed { what, timeout_ms: HAND_OVER_MS, silent: false };
-            self.ask_confirmed(former, wait, &mut None).await?;
+            let counts = self.ask_confirmed(&channel, wait, &mut None).await?;
+            stays = channel.is_open() && counts.first().is_none_or(|it| *it < online as i64 - 1);
         }
-        Ok(())
+        if let Some(handle) = self.handles.get_mut(former) {
+            handle.wrote_for = handle.wrote_for.filter(|_| stays);
+            handle.kept_until_ms = if stays { links.now_ms() + KEPT_MS } else { MonoMs::ZERO };
+        }
+        Ok(if stays { channel } else { next })
     }
 
     /// Stops asking targets that are lost or no longer the primary, if WAIT has reported on them

@@ -4,7 +4,7 @@
 use super::pops::PopTicket;
 use super::{Connection, End};
 use crate::link::{Channel, ForwardingContext, ForwardingLink, TARGET_TIMEOUT};
-use headcount_base::NodeId;
+use headcount_base::{MonoMs, NodeId};
 use headcount_command::request::forwarding::{Holder, Part};
 use headcount_command::request::merge::NOTHING_DONE;
 use headcount_node::clients::flag;
@@ -32,6 +32,8 @@ pub(super) struct Handle {
     /// The index of the group for which the target has executed writes, until another node of that
     /// group takes its place.
     pub(crate) wrote_for: Option<usize>,
+    /// Until then the client stays with the target, because the other node has lacked its writes.
+    pub(crate) kept_until_ms: MonoMs,
 }
 
 /// Whether a target has executed writes of the client.
@@ -101,22 +103,22 @@ impl Connection<'_> {
             Some(link) if !part.calls_functions && !part.is_mixed => Ok(self.channel_on(&link)),
             _ => Box::pin(self.reach(owners, &part, self.shared.links.begin_search())).await?,
         };
-        if let Ok(channel) = &state
-            && let Some(former) = self.take_former_channel(part.group, channel)
-        {
-            Box::pin(self.await_hand_over(&former, channel)).await?;
-        }
+        let state = match (self.former_handle(part.group, &state), state) {
+            (Some(former), Ok(next)) => Ok(Box::pin(self.hand_over(former, next)).await?),
+            (_, state) => state,
+        };
         Ok(Exchange { part, next: 0, state, retries: Retries::default(), ticket: None })
     }
 
-    /// Returns, once, the channel on which the client has written to a group before `channel` took
-    /// its place.
-    fn take_former_channel(&mut self, group: usize, channel: &Channel) -> Option<Rc<Channel>> {
-        let is_former =
-            |it: &&mut Handle| it.wrote_for == Some(group) && it.channel.id != channel.id;
-        let former = self.handles.iter_mut().find(is_former)?;
-        former.wrote_for = None;
-        Some(former.channel.clone())
+    /// The index of the handle on which the client has written to a group before the `next` channel
+    /// took its place.
+    fn former_handle(
+        &self,
+        group: usize,
+        next: &Result<Rc<Channel>, ExchangeFailure>,
+    ) -> Option<usize> {
+        let id = next.as_ref().ok()?.id;
+        self.handles.iter().position(|it| it.wrote_for == Some(group) && it.channel.id != id)
     }
 
     /// Why a request has been forwarded too often.
@@ -232,6 +234,7 @@ impl Connection<'_> {
             writes: Writes::None,
             was_primary: false,
             wrote_for: None,
+            kept_until_ms: MonoMs::ZERO,
         });
         channel
     }

@@ -20,8 +20,7 @@ use tokio::time::{sleep, timeout, timeout_at};
 
 /// How long a request looks for a target although the directory names one that it cannot use.
 pub(crate) const TARGET_TIMEOUT: Duration = Duration::from_secs(3);
-/// How long a link is kept after a tunnel has replaced its way. That way may still work, and the
-/// requests on it would end with an unknown outcome.
+/// How long a link may be silent once its nodes reach each other in another way.
 const BYPASSED: Duration = Duration::from_secs(1);
 /// Capacity of a connection within this thread, in each direction.
 const DUPLEX_BYTES: usize = 64 << 10;
@@ -223,16 +222,24 @@ impl Links {
                 Some(Presence::Offline { .. }) => !running.is_open(),
                 presence => presence != Some(target.presence),
             };
-            // A link through a tunnel that is no longer needed still works, and may have requests.
             let is_bypassed = |listings: &Listings| {
-                let relay = listings.member(target.node).and_then(Listing::relay);
-                relay.is_some() && relay != target.relay()
+                listings.member(target.node).and_then(Listing::relay) != target.relay()
+            };
+            // The former way may still work, and the link may have requests that are blocked.
+            let stops_answering = async {
+                loop {
+                    cluster.directory.until(is_bypassed).await;
+                    if timeout(BYPASSED, running.send_verdicts(&[])).await.is_err() {
+                        return;
+                    }
+                    sleep(BYPASSED).await;
+                }
             };
             let reason = tokio::select! {
                 biased;
                 error = run_remote(&running, &node, &target) => error,
                 () = cluster.directory.until(is_over) => io::Error::other("it is down"),
-                () = cluster.directory.until_lasting(BYPASSED, is_bypassed) => broken_way(),
+                () = stops_answering => broken_way(),
             };
             tracing::debug!("The link to node {:08x} has ended: {reason}", target.node);
         })
@@ -268,7 +275,7 @@ impl Drop for LinkCloseGuard {
 }
 
 fn broken_way() -> io::Error {
-    io::Error::other("the node is now reached through a tunnel")
+    io::Error::other("the node is now reached in another way")
 }
 
 async fn run_remote(link: &ForwardingLink, node: &Arc<Node>, target: &Listing) -> io::Error {

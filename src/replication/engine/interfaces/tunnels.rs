@@ -32,15 +32,21 @@ impl Tunnels<'_> {
     /// Returns the tunnels to try now. The caller reports each as [opened](Tunnels::opened) or as
     /// [failed](Tunnels::failed).
     pub fn due(&mut self, now: Now) -> Vec<Tunnel> {
-        let engine = &mut *self.engine;
+        let (woke_ms, engine) = (self.engine.ticks.woke_ms(), &mut *self.engine);
+        engine.peers.values_mut().for_each(|peer| peer.tell_if_unheard(woke_ms, now));
         if !engine.peers.values().any(PeerState::wants_tunnel)
             || engine.departure.is_some()
             || !engine.may_connect()
         {
             return Vec::new();
         }
-        let due = engine.peers.take_tunnels(engine.ticks.woke_ms(), now);
+        let due = engine.peers.take_tunnels(woke_ms, now);
         due.into_iter().filter_map(|[target, relay]| engine.tunnel(target, relay)).collect()
+    }
+
+    /// Whether this node reaches the peer that announces this address through a tunnel.
+    pub fn leads_to(&self, address: &str) -> bool {
+        self.engine.peers.values().any(|peer| peer.relay().is_some() && peer.address() == address)
     }
 
     /// Whether the handshake through a tunnel should begin. The direct way may have recovered.

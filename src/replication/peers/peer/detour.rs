@@ -4,7 +4,7 @@
 use super::PeerState;
 use crate::caller::{ConnectionId, Now};
 use crate::capabilities::Capability;
-use crate::wire::Greeting;
+use crate::wire::{Greeting, Packet};
 use headcount_base::{MonoMs, NodeId};
 
 /// After this much silence, which is three heartbeats at least, a way to a peer counts as broken.
@@ -22,13 +22,15 @@ const PAUSE_MS_MAX: u64 = 8_000;
 const KEPT_MS_MIN: u64 = 1_000;
 const KEPT_MS_MAX: u64 = 30_000;
 
-/// Why a tunnel is wanted.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// Why a tunnel is wanted. A later reason takes the place of an earlier one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Reason {
     /// The peer is not heard. That may end by itself.
     Quiet,
-    /// A dial has failed, the peer has lost this node's connection, or the relay stops.
+    /// A dial has failed, or the tunnel ends.
     Broken,
+    /// The peer does not hear this node, although a dial may succeed.
+    Unheard,
 }
 
 /// The search for a tunnel to one peer.
@@ -46,8 +48,8 @@ pub(super) struct Detour {
     opened_ms: Option<MonoMs>,
     kept_ms: u64,
     is_kept: bool,
-    /// How long the peer had been without a heartbeat of this node, by its latest one.
-    pub(super) unheard_ms: u64,
+    /// When the peer was last told that it is not heard.
+    told_ms: MonoMs,
 }
 
 impl Detour {
@@ -58,7 +60,7 @@ impl Detour {
     }
 
     pub(super) fn note_broken(&mut self) {
-        self.wanted = Some(Reason::Broken);
+        self.wanted = self.wanted.max(Some(Reason::Broken));
     }
 }
 
@@ -73,9 +75,11 @@ impl PeerState {
         self.incoming.as_ref().is_some_and(|incoming| incoming.is_tunnelled)
     }
 
-    /// Whether this node has a connection to the peer that no direct dial should replace.
+    /// Whether this node has a connection to the peer that no direct dial should replace, or is
+    /// opening one.
     pub(crate) fn is_dialled(&self) -> bool {
         self.out.as_ref().is_some_and(|out| out.relay.is_none() || self.detour.is_kept)
+            || self.detour.wanted == Some(Reason::Unheard) && !self.detour.tried.is_empty()
     }
 
     /// The address at which this node reaches the peer directly, if a tunnel can lead there.
@@ -107,9 +111,9 @@ impl PeerState {
         self.detour.wanted.is_some()
     }
 
-    /// Checks whether the way of the node `me` to the peer still works. Returns when a silence that
+    /// Checks whether the way to the peer still works. Returns when a silence that
     /// goes on has to be checked again. Time before `woke_ms` does not count.
-    pub(crate) fn review_way(&mut self, me: NodeId, woke_ms: MonoMs, now: Now) -> MonoMs {
+    pub(crate) fn review_way(&mut self, woke_ms: MonoMs, now: Now) -> MonoMs {
         let Some(since_ms) = self.out.as_ref().map(|out| out.since_ms()) else {
             return MonoMs::NEVER;
         };
@@ -119,18 +123,29 @@ impl PeerState {
             self.detour.wanted.get_or_insert(Reason::Quiet);
             return MonoMs::NEVER;
         }
-        // Heartbeats may wait behind a large frame, and reports behind a backlog. So only both
-        // together show that the peer has given this node's connection up.
-        if self.detour.unheard_ms >= QUIET_MS
-            && now.mono_ms >= since_ms + QUIET_MS
-            && self.version_report.is_some()
-            && !self.reaches(me)
-        {
-            self.detour.note_broken();
-        } else if self.detour.wanted == Some(Reason::Quiet) && !self.dials_through_tunnel() {
+        if self.detour.wanted == Some(Reason::Quiet) && !self.dials_through_tunnel() {
             self.detour.wanted = None;
         }
         quiet_ms
+    }
+
+    /// Tells the peer, once a second, that it is not heard. This node's own connection may still
+    /// work, and then nothing else would show the peer that its connection does not.
+    pub(crate) fn tell_if_unheard(&mut self, woke_ms: MonoMs, now: Now) {
+        let is_quiet = now.mono_ms >= self.last_sign_ms().max(woke_ms) + QUIET_MS;
+        if is_quiet && now.mono_ms >= self.detour.told_ms + RECENT_MS && self.out.is_some() {
+            self.detour.told_ms = now.mono_ms;
+            self.send_if_room(Packet::Unheard(()).to_frame());
+        }
+    }
+
+    /// Records that the peer does not hear this node. That is no news if the connection is new, or
+    /// this node was stalled until `woke_ms`.
+    pub(crate) fn note_unheard(&mut self, woke_ms: MonoMs, now: Now) {
+        let is_old = |since_ms: MonoMs| now.mono_ms >= since_ms.max(woke_ms) + QUIET_MS;
+        if self.out.as_ref().is_some_and(|out| is_old(out.since_ms())) {
+            self.detour.wanted = Some(Reason::Unheard);
+        }
     }
 
     /// Records that a direct dial begins, and whether another member reaches the peer.

@@ -227,7 +227,7 @@ fn the_messages_in_a_single_server_packet_keep_their_bytes() {
     }
 }
 
-fn of_the_primary() -> [(Packet<'static>, &'static str); 8] {
+fn of_the_primary() -> [(Packet<'static>, &'static str); 9] {
     let merit = Merit { condition: Condition::Stale, appointment: 3, priority: 4 };
     let choice = Some(Choice {
         node: NodeId::new(7),
@@ -281,6 +281,7 @@ fn of_the_primary() -> [(Packet<'static>, &'static str); 8] {
         (Packet::Quorum(QuorumMessage::Stopping { vote: 5 }), "f8f8f8f8f8 04 05"),
         (Packet::Quorum(QuorumMessage::MayStop { vote: 5 }), "f8f8f8f8f8 05 05"),
         (Packet::Appointment(()), "f7f7f7f7f7"),
+        (Packet::Unheard(()), "f5f5f5f5f5"),
     ]
 }
 
