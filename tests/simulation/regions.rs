@@ -197,15 +197,21 @@ fn a_far_connection_outlasts_a_stall_of_three_seconds() {
     assert_eq!(world.handshakes, handshakes);
 }
 
-/// Returns the bytes that enter a region when empty nodes start in it at these intervals.
-fn fetched_bytes(seed: u64, old: &[usize], pauses_ms: &[u64]) -> usize {
-    let mut world = World::start(seed, old, true);
+/// Starts nodes in these regions, and gives them 3,000 keys.
+fn with_data(seed: u64, regions: &[usize]) -> World {
+    let mut world = World::start(seed, regions, true);
     for key in 0..3_000 {
         let value = Vec::from_iter((0..25).flat_map(|_| world.random.next().to_le_bytes()));
         world
             .with_key(0, &key.to_string(), |keys, it| keys.set_string(it, &value, Deadline::Clear));
     }
     world.run(2_000);
+    world
+}
+
+/// Returns the bytes that enter a region when empty nodes start in it at these intervals.
+fn fetched_bytes(seed: u64, old: &[usize], pauses_ms: &[u64]) -> usize {
+    let mut world = with_data(seed, old);
     world.bytes_into = [0; 3];
     for pause_ms in pauses_ms {
         world.add(2);
@@ -233,6 +239,20 @@ fn one_copy_of_the_data_enters_a_region() {
     }
     let bytes = fetched_bytes(5, &[0, 1, 2], &[0, 0]);
     assert!(bytes < copy / 4, "{bytes} bytes although a node of the region has the data");
+}
+
+#[test]
+fn new_nodes_of_a_region_that_is_cut_off_do_not_take_a_part_of_the_data_for_all() {
+    let mut world = with_data(1, &[0, 1]);
+    let new = [2; 3].map(|region| world.add(region));
+    while new.iter().all(|node| world.status(*node).keys_pulled == 0) {
+        world.run(1);
+    }
+    [0, 1].into_iter().for_each(|region| world.cut(region, 2));
+    world.run_with(25_000, |world| assert!(new.iter().all(|node| !world.serves(*node))));
+    world.heal();
+    world.run(8_000);
+    assert!(new.iter().all(|node| world.serves(*node)));
 }
 
 /// Otherwise an EXPIRE that overtakes its key meanwhile would leave that key for ever.

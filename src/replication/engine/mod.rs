@@ -454,7 +454,7 @@ impl ReplicationEngine {
         } else {
             self.outbound.free_buffers();
         }
-        self.release_bundles(now);
+        self.release_bundles(keyspace, now);
         self.progress.set_encoding_bytes(self.outbound.buffer_bytes());
         self.progress
             .set_window_bytes(self.outbound.batch_log().bytes() + self.rejoining.replayed_bytes());

@@ -1,7 +1,7 @@
 //! What every tick reports to peers, and publishes to this node's commands.
 
 use super::ReplicationEngine;
-use crate::absence::Side;
+use crate::absence::{Side, window_bytes};
 use crate::anti_entropy::SecondRound;
 use crate::caller::Now;
 use crate::journal::Journal;
@@ -11,6 +11,9 @@ use crate::wire::message::{EmptyStart, MoveProgress, SideReport, TrailingField, 
 use crate::wire::{ReportFrames, Service, VersionVector, vector};
 use headcount_base::{NodeId, UnixMs};
 use headcount_store::Keyspace;
+
+/// A smaller window, as under a low `maxmemory`, could drop batches that wait for a bundle.
+const BUNDLING_WINDOW_BYTES: usize = 64 << 10;
 
 /// What this node has told its peers in version reports.
 #[derive(Debug, Default)]
@@ -55,9 +58,10 @@ impl ReplicationEngine {
 
     /// Releases the batches for other regions that have waited for long enough. Those with a limit
     /// do not wait, because limits overrun by what is on its way.
-    pub(super) fn release_bundles(&mut self, now: Now) {
-        let are_urgent =
-            self.outbound.take_has_limits() || self.notices.latest().service == Service::Ending;
+    pub(super) fn release_bundles(&mut self, keyspace: &Keyspace, now: Now) {
+        let are_urgent = self.outbound.take_has_limits()
+            || self.notices.latest().service == Service::Ending
+            || window_bytes(self.settings(), keyspace.memory.get()) < BUNDLING_WINDOW_BYTES;
         let (batch_log, view) = (self.outbound.batch_log(), &self.view);
         let due_ms = self.peers.release_bundles(
             batch_log,

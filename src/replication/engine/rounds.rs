@@ -7,6 +7,7 @@ use crate::caller::Now;
 use crate::capabilities::Capability;
 use crate::outbound::is_round_cheaper;
 use crate::peers::Source;
+use crate::service::LocalData;
 use crate::wire::message::{ControlMessage, SyncQuestion, SyncReply, SyncRequest, SyncResponse};
 use crate::wire::{VersionVector, vector};
 use headcount_base::NodeId;
@@ -32,6 +33,10 @@ impl ReplicationEngine {
         self.notices.set_fetching(source == Source::Afar);
         if source == Source::Region {
             self.gate.note_progress(now.mono_ms);
+            // This node knows of data that it lacks, and must not serve in its neighbour's place.
+            if self.gate.data() == Some(LocalData::Lacking) {
+                self.gate.note_partial(true);
+            }
         }
         self.peers.begin_round(holds, is_in_my_group, (self.gate.is_open(), settings.page), now);
     }
