@@ -41,7 +41,7 @@ pub use cluster::confirmed::Confirmation;
 pub use cluster::consensus::{
     Consensus, ConsensusStats, RequestedMembershipChange, RequestedPage, SubmittedOperations,
 };
-pub use cluster::directory::{Listing, Listings, Presence};
+pub use cluster::directory::{Listing, Listings, Preference, Presence};
 pub use cluster::meetings::Met;
 pub use cluster::outcomes::OutcomeRelay;
 pub use cluster::role::reported_primary;

@@ -38,7 +38,7 @@ pub async fn open_link(
         Some(tunnel) => open_on(node, tunnels::connect(node, tunnel).await?, forwarder).await,
         None => open(node, address, forwarder).await,
     };
-    match opened {
+    let link = match opened {
         Ok(stream) => {
             set_sending_options(&stream, node.config().cluster_node_timeout_ms.into());
             Ok(Some(stream))
@@ -47,7 +47,12 @@ pub async fn open_link(
             open_session(node, address).await.map(|_| None)
         }
         Err(error) => Err(io::Error::other(error)),
+    };
+    if let Some(cluster) = node.cluster.as_ref().filter(|_| link.is_err()) {
+        cluster.engine.lock().tunnels().note_unreachable(address);
+        cluster.wake.notify_one();
     }
+    link
 }
 
 /// Opens a connection that is not for batches.

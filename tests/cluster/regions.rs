@@ -269,3 +269,26 @@ fn a_client_stays_with_the_far_node_while_the_near_one_lacks_its_writes() {
     assert_eq!(pipeline(writer, &["GET {a}mine"]), ["\"1\""]);
     assert_eq!(call(writer, "INCR {a}mine"), "(integer) 2");
 }
+
+#[test]
+fn a_client_with_a_cache_keeps_it_when_it_reads_from_another_group() {
+    let flags = ["--primary-prefix", "*", "--single-server-view", "yes"];
+    let cluster = start(&["main@eu", "b@us", "b@eu"], &flags);
+    give(&cluster, (8_192, 16_383), 1);
+    // Caches are emptied until the nodes have exchanged their views. Such a message would take the
+    // place of the next reply.
+    eventually("the cache is left alone", || {
+        let reader = &mut client(&cluster, 0);
+        pipeline(reader, &["HELLO 3", "CLIENT TRACKING ON"]);
+        (0..10).all(|_| call(reader, "GET {a}x") == "(nil)")
+    });
+}
+
+#[test]
+fn commands_go_round_a_firewall_that_refuses_only_new_connections() {
+    let cluster = start(&["main@eu", "b@us", "main@asia"], &[]);
+    give(&cluster, (8_192, 16_383), 1);
+    cluster.network.set(0, 1, Way::NoNew);
+    assert_eq!(call(&mut client(&cluster, 0), "INCR {a}views"), "(integer) 1");
+    assert!(cluster.peer(0, 1).ends_with("relay=00000003"));
+}

@@ -53,6 +53,17 @@ pub struct Listing {
     pub(crate) knows_forwarding: bool,
     /// Whether the member executes what this node forwards to its group.
     is_target: bool,
+    /// Whether the member is the primary of its group, or the best one that is online.
+    is_first: bool,
+}
+
+/// What the target of a client's requests depends on, besides their group.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Preference {
+    /// The node that has forwarded the requests to this one, if any has.
+    pub origin: Option<NodeId>,
+    /// Whether a node of this region must not take the primary's place.
+    pub wants_primary: bool,
 }
 
 /// Whether requests are forwarded to a node.
@@ -108,10 +119,12 @@ impl Listings {
     ///
     /// A request that has come from a node of that group, its `origin`, returns there. The slot has
     /// just moved then, and the client's next request, which the origin executes, must see it.
-    pub fn target(&self, group: &str, origin: Option<NodeId>) -> Option<&Listing> {
-        let origin = origin.and_then(|node| self.online(node));
+    pub fn target(&self, group: &str, preference: Preference) -> Option<&Listing> {
+        let is_chosen =
+            |it: &&Listing| if preference.wants_primary { it.is_first } else { it.is_target };
+        let origin = preference.origin.and_then(|node| self.online(node));
         let origin = origin.filter(|member| member.group == group && member.knows_forwarding);
-        origin.or_else(|| self.of_group(group).find(|member| member.is_target))
+        origin.or_else(|| self.of_group(group).find(is_chosen))
     }
 }
 
@@ -180,12 +193,13 @@ impl PeerDirectory {
             (engine.inspection().slot_table().owners().version, roster.lacks_quorum);
         let forwards =
             |it: &RosterEntry| engine.inspection().peer_knows(it.node, Capability::Forwarding);
-        let target_of = |group| roster.target_in(group, |it| it.is_online() && forwards(it));
+        let is_usable = |it: &RosterEntry| it.is_online() && forwards(it);
         self.listings.send_if_modified(|listings| {
             let members = roster.others().map(|peer| Listing {
                 presence: presence(peer, listings.presence_of(peer.node), now.mono_ms, engine),
                 knows_forwarding: forwards(peer),
-                is_target: target_of(&peer.group) == Some(peer.node),
+                is_target: roster.target_in(&peer.group, is_usable) == Some(peer.node),
+                is_first: roster.first_of(&peer.group, is_usable) == Some(peer.node),
                 node: peer.node,
                 group: peer.group.clone(),
                 address: peer.address.clone(),

@@ -18,7 +18,7 @@ impl PeerTable {
         let stops = |relay| self.get(&relay).is_some_and(|it| it.service() == Service::Ending);
         let losing = self.iter().filter(|(_, peer)| peer.relay().is_some_and(stops));
         for node in losing.map(|(node, _)| *node).collect::<Vec<_>>() {
-            self.get_mut(&node).into_iter().for_each(PeerState::note_relay_stops);
+            self.get_mut(&node).into_iter().for_each(PeerState::leave_way);
         }
     }
 

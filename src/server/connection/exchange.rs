@@ -8,7 +8,7 @@ use headcount_base::{MonoMs, NodeId};
 use headcount_command::request::forwarding::{Holder, Part};
 use headcount_command::request::merge::NOTHING_DONE;
 use headcount_node::clients::flag;
-use headcount_node::{Cluster, Listing, Presence, Unblock};
+use headcount_node::{Cluster, Listing, Preference, Presence, Unblock};
 use headcount_replication::Owners;
 use headcount_replication::forwarding::{Retries, TargetSearch, pause_before_hop_ms};
 use headcount_resp::{ErrorCode, Protocol};
@@ -95,8 +95,7 @@ impl Connection<'_> {
             let pause = sleep(Duration::from_millis(pause_ms));
             Box::pin(self.finish(flag::AWAITS_REPLY, pause)).await?;
         }
-        let state = match self.shared.links.find(owners, part.group, self.session.forwarding.origin)
-        {
+        let state = match self.shared.links.find(owners, part.group, self.preference()) {
             _ if pause_ms.is_none() => {
                 Err(ExchangeFailure::NotExecuted(self.why_circling().into()))
             }
@@ -108,6 +107,14 @@ impl Connection<'_> {
             (_, state) => state,
         };
         Ok(Exchange { part, next: 0, state, retries: Retries::default(), ticket: None })
+    }
+
+    /// Under `single-server-view`, a client with a cache reads from the primary. A second hop would
+    /// empty its cache each time.
+    fn preference(&self) -> Preference {
+        let wants_primary =
+            self.session.client.has(flag::TRACKING) && self.shared.node.single_server.is_on();
+        Preference { origin: self.session.forwarding.origin, wants_primary }
     }
 
     /// The index of the handle on which the client has written to a group before the `next` channel
@@ -140,8 +147,7 @@ impl Connection<'_> {
     ) -> Result<Result<Rc<Channel>, ExchangeFailure>, End> {
         let shared = self.shared;
         loop {
-            let reach =
-                shared.links.reach(owners, part.group, self.session.forwarding.origin, search);
+            let reach = shared.links.reach(owners, part.group, self.preference(), search);
             let link = match self.finish(flag::AWAITS_REPLY, reach).await? {
                 Ok(link) => link,
                 Err(why) => return Ok(Err(ExchangeFailure::NotExecuted(why.into()))),

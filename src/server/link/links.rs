@@ -5,7 +5,7 @@ use super::origin::ForwardingLink;
 use super::pipe::Duplex;
 use super::target::{Executor, LinkTarget};
 use headcount_base::{MonoMs, NodeId};
-use headcount_node::{Cluster, Listing, Listings, Node, Presence};
+use headcount_node::{Cluster, Listing, Listings, Node, Preference, Presence};
 use headcount_peer::{PeerThread, open_link};
 use headcount_replication::Owners;
 use headcount_replication::forwarding::{ChannelEnd, SearchStep, TargetSearch, TargetState};
@@ -61,13 +61,12 @@ impl Links {
         Links { node, executor, links: RefCell::default(), tasks: RefCell::default() }
     }
 
-    /// Returns the link to the target for a group if it is open already. `origin` is the node that
-    /// has forwarded the requests to this one, if any has.
+    /// Returns the link to the target for a group if it is open already.
     pub(crate) fn find(
         &self,
         owners: &Owners,
         group: usize,
-        origin: Option<NodeId>,
+        preference: Preference,
     ) -> Option<Rc<ForwardingLink>> {
         if group == Owners::OWN_GROUP {
             return Some(self.own()).filter(|link| link.is_open());
@@ -76,7 +75,7 @@ impl Links {
         let link = cluster.directory.read(|listings| {
             let target = match group {
                 Owners::OWN_PRIMARY => listings.online(cluster.primary.followed()?)?,
-                _ => listings.target(owners.name(group), origin)?,
+                _ => listings.target(owners.name(group), preference)?,
             };
             self.known(Some(target.node), Some(Way::to(target)))
         });
@@ -88,7 +87,7 @@ impl Links {
         &self,
         owners: &Owners,
         group: usize,
-        origin: Option<NodeId>,
+        preference: Preference,
         search: TargetSearch,
     ) -> Result<Rc<ForwardingLink>, String> {
         let name = owners.name(group);
@@ -97,7 +96,7 @@ impl Links {
             let choice = match group {
                 Owners::OWN_GROUP => TargetChoice::ThisNode,
                 Owners::OWN_PRIMARY => choose_primary(cluster),
-                _ => choose(cluster, name, origin, search),
+                _ => choose(cluster, name, preference, search),
             };
             let state = match choice {
                 TargetChoice::None(state) => state,
@@ -302,7 +301,7 @@ async fn run_in_thread(link: &ForwardingLink, target: &LinkTarget) -> io::Error 
 fn choose(
     cluster: &Cluster,
     group: &str,
-    origin: Option<NodeId>,
+    preference: Preference,
     search: TargetSearch,
 ) -> TargetChoice {
     let is_down =
@@ -311,7 +310,7 @@ fn choose(
         Presence::Offline { since_ms } => Some(since_ms),
         Presence::Online { .. } | Presence::Down => None,
     };
-    let read = |listings: &Listings| match listings.target(group, origin) {
+    let read = |listings: &Listings| match listings.target(group, preference) {
         Some(target) => TargetChoice::Target(Box::new(target.clone())),
         None => match listings.of_group(group).filter_map(offline_since).max() {
             Some(since_ms) => TargetChoice::None(TargetState::Offline { since_ms }),

@@ -5,7 +5,7 @@ use super::frame::ForwardingContext;
 use super::links::{Links, TARGET_TIMEOUT};
 use super::origin::{Channel, ChannelEvent};
 use headcount_acl::User;
-use headcount_node::{Account, Cluster, Node, OutcomeRelay};
+use headcount_node::{Account, Cluster, Node, OutcomeRelay, Preference};
 use headcount_replication::forwarding::{ChannelEnd, HOPS_MAX, PopLedger, Undo, Verdict};
 use headcount_replication::{Owners, PrimaryRoute, QuorumOutcome};
 use headcount_store::{Mode, Scope};
@@ -62,7 +62,8 @@ async fn send_verdicts(node: &Node, cluster: &Cluster, links: &Links) {
             Some(group) => group,
         };
         let send = async {
-            let link = links.reach(&owners, group, None, links.begin_search()).await;
+            let link =
+                links.reach(&owners, group, Preference::default(), links.begin_search()).await;
             let link = link.ok().filter(|link| link.target.is_some())?;
             let verdicts = node.pops.with(|ledger| ledger.verdicts(&name));
             link.send_verdicts(&verdicts).await.then_some(verdicts)

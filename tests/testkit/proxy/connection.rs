@@ -56,6 +56,9 @@ pub(super) async fn accept(listener: TcpListener, shared: Arc<Shared>) {
     let mut connections = JoinSet::new();
     loop {
         let (stream, address) = listener.accept().await.expect("a connection");
+        if shared.ways.borrow().of(address.ip()) == Way::NoNew {
+            continue;
+        }
         let route = routes.entry(address.ip()).or_insert_with_key(|source| {
             let (there, back) = Default::default();
             Arc::new(Route { source: *source, shared: shared.clone(), there, back })

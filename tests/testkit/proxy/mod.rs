@@ -35,6 +35,8 @@ pub enum Way {
     Throttled { bytes_per_s: u32, delay: Duration },
     /// Connections are reset, including new ones.
     Reset,
+    /// New connections are closed, and the others go on.
+    NoNew,
     /// Connections stay open, and the data on them is held back.
     Silent,
 }

@@ -54,6 +54,13 @@ impl Tunnels<'_> {
         self.engine.peers.get(&tunnel.request.target).is_some_and(PeerState::wants_tunnel)
     }
 
+    /// Records that no forwarding link could be opened to an address. A firewall may refuse new
+    /// connections, and leave the old ones open.
+    pub fn note_unreachable(&mut self, address: &str) {
+        let there = self.engine.peers.values_mut().filter(|peer| peer.address() == address);
+        there.filter(|peer| peer.relay().is_none()).for_each(PeerState::leave_way);
+    }
+
     /// Records that a tunnel has not led to a connection.
     pub fn failed(&mut self, tunnel: &Tunnel) {
         let peer = self.engine.peers.get_mut(&tunnel.request.target);

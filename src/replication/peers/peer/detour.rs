@@ -102,8 +102,8 @@ impl PeerState {
         self.incoming_id().filter(|_| is_heard && self.boot_id == greeting.boot_id)
     }
 
-    /// Records that the relay of this node's connection to the peer is shutting down.
-    pub(crate) fn note_relay_stops(&mut self) {
+    /// Makes this node look for another way to the peer, although its connection still works.
+    pub(crate) fn leave_way(&mut self) {
         self.detour.note_broken();
     }
 
@@ -121,6 +121,7 @@ impl PeerState {
         let quiet_ms = self.last_sign_ms().max(since_ms).max(woke_ms) + QUIET_MS;
         if now.mono_ms >= quiet_ms {
             self.detour.wanted.get_or_insert(Reason::Quiet);
+            self.detour.is_kept = false;
             return MonoMs::NEVER;
         }
         if self.detour.wanted == Some(Reason::Quiet) && !self.dials_through_tunnel() {
