@@ -111,8 +111,8 @@ impl PeerState {
         self.detour.wanted.is_some()
     }
 
-    /// Checks whether the way to the peer still works. Returns when a silence that
-    /// goes on has to be checked again. Time before `woke_ms` does not count.
+    /// Checks whether the way to the peer still works. Returns when a silence that goes on has to
+    /// be checked again. Time before `woke_ms` does not count.
     pub(crate) fn review_way(&mut self, woke_ms: MonoMs, now: Now) -> MonoMs {
         let Some(since_ms) = self.out.as_ref().map(|out| out.since_ms()) else {
             return MonoMs::NEVER;
