@@ -129,6 +129,13 @@ impl Cluster {
         }
     }
 
+    /// Keeps the connections of a node, and closes those that it dials from now on. So it neither
+    /// gets a tunnel nor carries one.
+    pub fn refuse_dials_of(&self, node: usize) {
+        let others = self.running().filter(|other| *other != node);
+        others.for_each(|other| self.network.set(node, other, Way::NoNew));
+    }
+
     /// Opens all directions.
     pub fn heal(&self) -> &Cluster {
         self.network.open();

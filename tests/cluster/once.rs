@@ -138,6 +138,7 @@ fn a_flush_never_takes_a_command_twice() {
 fn wait_after_a_retry_covers_the_record_that_has_answered_it() {
     let mut cluster = Cluster::with(3, &["--cluster-sync-interval", "3600"]);
     cluster.converge();
+    cluster.refuse_dials_of(1);
     cluster.between(&[0], &[2], Way::Silent);
     let long = "x".repeat(300);
     tell(&mut cluster.connect(0), &[&format!("SET text {long}")]);
@@ -233,6 +234,8 @@ fn a_command_counts_once_if_its_key_moves() {
 #[test]
 fn a_token_does_not_arrive_through_another_group_without_its_count() {
     let mut cluster = groups::start_with(&["main", "main", "b"], &["--cluster-sync-interval", "1"]);
+    cluster.wait_for_links();
+    cluster.refuse_dials_of(2);
     cluster.between(&[0], &[1], Way::Reset);
     tell(&mut cluster.connect(0), &["ONCE token INCR views"]);
     let rounds = |cluster: &Cluster| -> u64 {

@@ -47,6 +47,7 @@ fn elements_return_to_their_places_although_the_link_stays_cut() {
     let read = ["MULTI", "LRANGE l 0 -1", "ZRANGE z 0 -1 WITHSCORES", "EXEC"];
     let fill = ["MULTI", "RPUSH l a b c d e f g", "ZADD z 0.1 a 2 b inf c", "EXEC"];
     let expected = last(&mut cluster.server(0).connect(), &[fill, read].concat());
+    cluster.refuse_dials_of(0);
     cluster.between(&[0], &[2], Way::Silent);
     pipeline(producer, &fill);
     await_blocked(&cluster, 0, 0);
@@ -105,6 +106,7 @@ fn a_job_returns_if_its_worker_is_gone_when_the_reply_arrives() {
 fn the_primary_pops_nothing_for_a_node_that_is_offline() {
     let cluster = start("yes");
     let [worker] = &mut block(&cluster, ["BRPOP l 0"]);
+    cluster.refuse_dials_of(0);
     // The link, which node 2 has dialled, stays open.
     cluster.network.set(0, 2, Way::Reset);
     let primary = &mut producer(&cluster, 0);
@@ -113,6 +115,16 @@ fn the_primary_pops_nothing_for_a_node_that_is_offline() {
         clients.lines().any(|it| it.contains("node-00000002") && it.contains("cmd=brpop"))
     });
     call(primary, "LPUSH l job");
+    assert_eq!(reply(worker), "1) \"l\"\n2) \"job\"");
+}
+
+#[test]
+fn a_worker_goes_on_waiting_when_the_primary_takes_a_tunnel_to_its_node() {
+    let cluster = start("yes");
+    let [worker] = &mut block(&cluster, ["BRPOP l 0"]);
+    cluster.network.set(0, 2, Way::Reset);
+    eventually("the tunnel is open", || cluster.peer(0, 2).ends_with("relay=00000002"));
+    call(&mut producer(&cluster, 0), "LPUSH l job");
     assert_eq!(reply(worker), "1) \"l\"\n2) \"job\"");
 }
 
