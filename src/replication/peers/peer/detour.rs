@@ -140,7 +140,7 @@ impl PeerState {
         }
     }
 
-    /// Records that the peer does not hear this node. That is no news if the connection is new, or
+    /// Records that the peer does not hear this node. It is ignored if the connection is new, or
     /// this node was stalled until `woke_ms`.
     pub(crate) fn note_unheard(&mut self, woke_ms: MonoMs, now: Now) {
         let is_old = |since_ms: MonoMs| now.mono_ms >= since_ms.max(woke_ms) + QUIET_MS;
