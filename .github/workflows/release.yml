@@ -1,4 +1,4 @@
-# For a tag such as v0.5.0, attaches the files of packaging/release to a draft release, which a maintainer then publishes.
+# For a tag such as v0.6.0, attaches the files of packaging/release to a draft release, which a maintainer then publishes.
 name: release
 
 on:

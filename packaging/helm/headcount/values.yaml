@@ -1,5 +1,5 @@
 # docs/operate/kubernetes.md is the manual of this chart.
-image: headcount:0.5.0
+image: headcount:0.6.0
 imagePullPolicy: IfNotPresent
 # Names of Secrets, or { name: … }. Those of global.imagePullSecrets are added.
 imagePullSecrets: []
