@@ -77,6 +77,18 @@ impl Encoder {
         self.out.is_empty()
     }
 
+    /// The bytes written so far.
+    #[inline]
+    pub fn as_bytes(&self) -> &[u8] {
+        &self.out
+    }
+
+    /// The memory that is allocated for the output.
+    #[inline]
+    pub fn capacity_bytes(&self) -> usize {
+        self.out.capacity()
+    }
+
     pub fn finish(self) -> Vec<u8> {
         self.out
     }

@@ -3,13 +3,13 @@
 use super::files::DataFiles;
 use super::tail;
 use crossbeam::channel::{Receiver, Sender, bounded};
-use headcount_log::{Recovered, SnapshotReader, StoredBlock};
+use headcount_log::{REDO_FILE, Recovered, Redo, SnapshotReader, StoredBlock};
 use headcount_node::Node;
 use headcount_node::clock::wall_ms;
 use headcount_replication::batch::EncodedStates;
 use headcount_replication::replay::{self, JournalReplay};
 use headcount_replication::saving::{self, SIZES};
-use headcount_replication::{InputFault, ReplicaState};
+use headcount_replication::{InputFault, JournalRecord, ReplicaState};
 use headcount_store::LoadPartition;
 use std::fs::File;
 use std::num::NonZeroUsize;
@@ -27,6 +27,8 @@ const LOG_INTERVAL: Duration = Duration::from_secs(2);
 
 pub(crate) struct LoadedData {
     pub(crate) recovered: Recovered,
+    /// The records that the redo file had beyond the log. The log has yet to get them.
+    pub(crate) redone: Vec<JournalRecord>,
     /// The replica state that was read; `None` if there was none.
     pub(crate) replica_state: Option<ReplicaState>,
 }
@@ -49,6 +51,7 @@ pub(crate) fn load(node: &Node, files: &DataFiles) -> Result<LoadedData, String>
             recovered.left_out
         );
     }
+    let redone = load.redo(files, recovered.last)?;
     let replica_state = load.replay.into_replica_state();
     if files.exist() {
         let bytes = node.disk().map_or(0, |disk| disk.stats.loading_bytes.load(Relaxed));
@@ -64,7 +67,7 @@ pub(crate) fn load(node: &Node, files: &DataFiles) -> Result<LoadedData, String>
              after its last snapshot, {ago_s} seconds ago, is lost"
         );
     }
-    Ok(LoadedData { recovered, replica_state })
+    Ok(LoadedData { recovered, redone, replica_state })
 }
 
 /// Merges blocks of states until the channel is closed.
@@ -112,6 +115,19 @@ impl Loader<'_> {
         }
         let progress = LoadProgress { node, last_logged: Instant::now() };
         Loader { node, replay: JournalReplay::default(), progress }
+    }
+
+    /// Applies what the redo file has after the record `last`, and returns those records.
+    fn redo(&mut self, files: &DataFiles, last: u64) -> Result<Vec<JournalRecord>, String> {
+        let Some(identity) = files.identity() else { return Ok(Vec::new()) };
+        let redo =
+            Redo::read(&files.directory, identity.node, last).map_err(|it| it.to_string())?;
+        self.replay.apply_redo(&self.node.keyspace, redo, wall_ms()).map_err(|fault| {
+            format!(
+                "{REDO_FILE}: {fault}. To start without the writes of the last second before the \
+                 crash, move this file away"
+            )
+        })
     }
 
     /// Loads a snapshot. Several threads open and merge its blocks of states, in any order. Records

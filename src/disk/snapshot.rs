@@ -13,6 +13,8 @@ use std::time::Duration;
 
 /// Approximate size of a block of states.
 const BLOCK_BYTES: usize = 256 << 10;
+/// The memory that a block takes while it is collected and compressed, in multiples of its size.
+const BLOCK_COPIES: usize = 4;
 /// Poll interval while waiting for the log to cover the states of the snapshot.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -44,7 +46,9 @@ enum Failed {
 /// Writes a snapshot and reports the result.
 pub(crate) fn take(node: &Arc<Node>, disk: &Disk, directory: &Directory, plan: SnapshotPlan) {
     let (number, log_bytes) = (plan.header.number, plan.log_bytes);
+    disk.stats.snapshot_buffer_bytes.store((BLOCK_COPIES * BLOCK_BYTES) as u64, Relaxed);
     let written = guarded(|| write(node, disk, directory, plan));
+    disk.stats.snapshot_buffer_bytes.store(0, Relaxed);
     match &written {
         Ok(bytes) => {
             tracing::info!("Snapshot {number} is complete: {bytes} bytes");
@@ -109,6 +113,8 @@ fn write(
                 if !saving.push(db, name, state, stable) {
                     return Err(Failed::TooLarge);
                 }
+                let buffer_bytes = (BLOCK_COPIES * saving.bytes()) as u64;
+                disk.stats.snapshot_buffer_bytes.fetch_max(buffer_bytes, Relaxed);
                 match saving.bytes() >= BLOCK_BYTES {
                     true => add_states(&mut writer, saving.take()),
                     false => Ok(()),

@@ -153,6 +153,7 @@ fn begin(node: &Arc<Node>, disk: &Arc<Disk>, files: &DataFiles) -> Result<LogWri
         .map_err(|error| error.to_string())?;
     writer.commit().map_err(|fault| fault.to_string())?;
     let mut work = LogWriterLoop::new(node.clone(), disk.clone(), files.directory.clone(), writer);
-    work.commit_identity()?;
+    work.commit_start(loaded.redone)?;
+    work.begin_redo(identity)?;
     Ok(work)
 }

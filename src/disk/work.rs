@@ -3,9 +3,11 @@
 mod snapshots;
 
 use headcount_config::AppendFsync;
-use headcount_log::{AppendError, Directory, LogWriter, RecordKind, WriteFault};
+use headcount_log::{
+    AppendError, Directory, LogIdentity, LogWriter, REDO_FILE, RecordKind, RedoWriter, WriteFault,
+};
 use headcount_node::{CachedConfig, Disk, Node};
-use headcount_replication::{JournalRecord, RecordGroup};
+use headcount_replication::{JournalRecord, RecordGroup, ReplicationEngine};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -24,11 +26,15 @@ const UNSYNCED_MAX: Duration = Duration::from_secs(30);
 /// After this many bytes of log, it is worth returning the freed buffers to the system.
 const UNPURGED_BYTES_MAX: u64 = 256 << 10;
 
+/// Size of the redo file. Writers wait for this thread once half of it is full.
+const REDO_BYTES: u64 = 8 << 20;
+
 /// A record group that has been appended to the log.
 struct AppendedRecordGroup {
     record_group: u64,
     /// The number of its last record.
     record: u64,
+    drain: u64,
     taken_at: Instant,
 }
 
@@ -55,6 +61,7 @@ pub(crate) struct LogWriterLoop {
     record_groups: VecDeque<AppendedRecordGroup>,
     /// The last record group that was taken from the engine, and when.
     taken: u64,
+    taken_drain: u64,
     taken_at: Instant,
     ticked: Instant,
     synced: Instant,
@@ -86,6 +93,7 @@ impl LogWriterLoop {
             unappended: VecDeque::new(),
             record_groups: VecDeque::new(),
             taken: 0,
+            taken_drain: 0,
             taken_at: now,
             ticked: now,
             synced: now,
@@ -94,13 +102,36 @@ impl LogWriterLoop {
         }
     }
 
-    /// Makes the node's replica state durable, before any peer can learn of it.
-    pub(crate) fn commit_identity(&mut self) -> Result<(), String> {
+    /// Makes the records that were `recovered` from the redo file and the node's replica state
+    /// durable, before any client or peer can learn of them.
+    pub(crate) fn commit_start(&mut self, recovered: Vec<JournalRecord>) -> Result<(), String> {
+        self.unappended.extend(recovered);
         self.take();
         let written = self.writer.commit().map(drop);
         let error = written.as_ref().err().map(WriteFault::to_string);
         self.report_write(written, Instant::now());
         error.map_or(Ok(()), Err)
+    }
+
+    /// Replaces the redo file, of which the log has everything by now.
+    pub(crate) fn begin_redo(&self, identity: LogIdentity) -> Result<(), String> {
+        self.directory
+            .remove_redo()
+            .map_err(|error| format!("{REDO_FILE} cannot be removed: {error}"))?;
+        match self.directory.create_redo(REDO_BYTES) {
+            Ok(memory) => {
+                let redo = RedoWriter::new(memory, identity, rand::random(), self.writer.written());
+                *self.disk.redo.writer.lock() = Some(redo);
+            }
+            Err(error) => {
+                let _ = self.directory.remove_redo();
+                tracing::warn!(
+                    "Cannot create {REDO_FILE}: {error}. No write is lost, but until a restart each \
+                     one waits for the thread that writes the log, which is slower"
+                );
+            }
+        }
+        Ok(())
     }
 
     /// Runs until the node ends.
@@ -136,7 +167,10 @@ impl LogWriterLoop {
             }
         }
         self.commit_unappended()?;
-        self.writer.close()
+        self.writer.close()?;
+        // The log has all that the redo file has, so a file that stays does no harm.
+        let _ = self.directory.remove_redo();
+        Ok(())
     }
 
     /// Appends all records that were taken, syncing whenever the writer is full.
@@ -156,10 +190,12 @@ impl LogWriterLoop {
         if self.retry.is_some_and(|at| now < at) {
             return self.snapshot_if_wanted();
         }
+        // A request that comes later is for writes that this record group may lack.
+        let mut is_sync_requested = self.disk.take_sync_request();
         if self.retry.is_none() {
-            self.take();
+            is_sync_requested |= self.take();
         }
-        let written = self.write(now);
+        let written = self.write(is_sync_requested, now);
         self.report_write(written, now);
         if !self.unappended.is_empty() && self.retry.is_none() {
             // The writer has room for the remaining records now.
@@ -196,13 +232,14 @@ impl LogWriterLoop {
     }
 
     /// Takes the next record group from the engine, once the writer has taken all of the last one.
-    fn take(&mut self) {
+    /// Returns whether peers wait for it to be durable.
+    fn take(&mut self) -> bool {
         if !self.append() {
-            return;
+            return false;
         }
-        let cluster = &self.disk.cluster;
-        let (record_group, is_awaited) = {
-            let beside_scripts = self.node.keyspace.locks.block_scripts_for(SCRIPT);
+        let (node, cluster) = (self.node.clone(), self.disk.cluster.clone());
+        let is_awaited = {
+            let beside_scripts = node.keyspace.locks.block_scripts_for(SCRIPT);
             let mut engine = cluster.engine.lock();
             match &beside_scripts {
                 Some(_) => engine.flush(&self.node.keyspace, cluster.now()),
@@ -213,27 +250,32 @@ impl LogWriterLoop {
                     self.disk.request_write();
                 }
             }
-            let record_group =
-                engine.persistence().take_record_group(&self.node.keyspace, cluster.now());
-            (record_group, engine.durability().wants_sync())
+            self.take_record_group(&mut engine);
+            engine.durability().wants_sync()
         };
-        if is_awaited {
-            self.disk.request_sync();
-        }
-        self.accept(record_group);
         if let Some(cluster) = &self.node.cluster {
             cluster.wake.notify_one();
         }
+        is_awaited
     }
 
-    fn accept(&mut self, record_group: Option<RecordGroup>) {
-        if let Some(RecordGroup { number, records }) = record_group {
-            (self.taken, self.taken_at) = (number, Instant::now());
+    /// Moves the engine's records to the writer, as far as it has room. The caller has just drained
+    /// the store.
+    fn take_record_group(&mut self, engine: &mut ReplicationEngine) {
+        let cluster = self.disk.cluster.clone();
+        cluster.progress.copies.begin();
+        if let Some(group) =
+            engine.persistence().take_record_group(&self.node.keyspace, cluster.now())
+        {
+            self.disk.redo.writer.lock().iter_mut().for_each(|redo| group.close_in(redo));
+            let RecordGroup { number, drain, records } = group;
+            (self.taken, self.taken_drain, self.taken_at) = (number, drain, Instant::now());
             self.unappended.extend(records);
-            self.report_buffers();
             self.append();
+            self.report_buffers();
             self.report_pending();
         }
+        cluster.progress.copies.end();
     }
 
     fn report_buffers(&self) {
@@ -270,6 +312,7 @@ impl LogWriterLoop {
             self.record_groups.push_back(AppendedRecordGroup {
                 record_group,
                 record,
+                drain: self.taken_drain,
                 taken_at: self.taken_at,
             });
         }
@@ -277,29 +320,39 @@ impl LogWriterLoop {
     }
 
     /// Writes the appended records, and syncs them as `appendfsync` specifies.
-    fn write(&mut self, now: Instant) -> Result<(), WriteFault> {
-        let unsynced = now.duration_since(self.synced);
-        let is_due = self.disk.take_sync_request()
+    fn write(&mut self, is_sync_requested: bool, now: Instant) -> Result<(), WriteFault> {
+        let (bytes, unsynced) = (self.writer.buffered_bytes(), now.duration_since(self.synced));
+        let is_due = is_sync_requested
             || match self.config.get(&self.node.config).appendfsync {
                 AppendFsync::Always => true,
                 AppendFsync::EverySec => unsynced >= SECOND,
-                AppendFsync::No => {
-                    self.writer.buffered_bytes() >= UNSYNCED_BYTES_MAX || unsynced >= UNSYNCED_MAX
-                }
+                AppendFsync::No => bytes >= UNSYNCED_BYTES_MAX || unsynced >= UNSYNCED_MAX,
             };
+        self.writer.write()?;
+        self.report_handed_over();
         // A full writer needs a sync, which frees its buffer.
         if is_due || !self.unappended.is_empty() || self.retry.is_some() {
             self.synced = now;
-            let bytes = self.writer.buffered_bytes();
             if bytes > 0 || self.retry.is_some() {
                 self.disk.stats.fsyncs.fetch_add(1, Relaxed);
-                self.writer.commit()?;
+                self.writer.sync()?;
                 self.disk.note_synced(bytes);
             }
-        } else {
-            self.writer.write()?;
         }
         Ok(())
+    }
+
+    /// Tells the redo file and waiting clients what the log has handed to the kernel.
+    fn report_handed_over(&self) {
+        let written = self.writer.written();
+        if let Some(redo) = &mut *self.disk.redo.writer.lock() {
+            redo.check_numbers(self.writer.appended() + self.unappended.len() as u64);
+            redo.note_logged(written);
+        }
+        if let Some(last) = self.record_groups.iter().rfind(|group| group.record <= written) {
+            self.disk.cluster.progress.set_written(last.drain);
+        }
+        self.disk.note_change();
     }
 
     /// Handles the result of a write or sync: reports durable record groups to the engine, and

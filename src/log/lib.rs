@@ -15,8 +15,10 @@ mod error;
 mod frame;
 mod frame_buffer;
 mod header;
+mod mapped;
 mod names;
 mod recovery;
+mod redo;
 mod repair;
 mod retention;
 mod salvage;
@@ -33,10 +35,12 @@ pub use directory::Directory;
 pub use error::{Damage, DamageKind, ReadError};
 pub use frame::{PAYLOAD_BYTES_MAX, RecordKind};
 pub use header::{FileHeader, FileKind, HEADER_BYTES, LogIdentity};
+pub use mapped::MappedFile;
 pub use names::{file_name, parse_name};
 pub use recovery::{
     LogFiles, Recovered, SegmentFile, TornTail, combine_ends, find, read_segment, replay,
 };
+pub use redo::{REDO_FILE, Redo, RedoDraft, RedoWriter};
 pub use repair::{RepairError, RepairedDirectory, RepairedFile, repair, repair_file};
 pub use retention::{remove_covered, remove_unfinished};
 pub use salvage::Dropped;

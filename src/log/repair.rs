@@ -8,9 +8,10 @@ use super::error::{Damage, DamageKind, ReadError};
 use super::header::{FileHeader, FileKind, LogIdentity};
 use super::names::{file_name, parse_end, parse_name};
 use super::recovery::Recovered;
+use super::redo::{self, REDO_FILE};
 use super::salvage::{Dropped, salvage_snapshot};
 use super::snapshot::{SnapshotError, SnapshotReader, SnapshotWriter};
-use super::storage::Storage;
+use super::storage::{Append, Storage};
 use super::writer::{Salts, WriteFault};
 use super::{segment_copy, segment_reader};
 use thiserror::Error;
@@ -77,6 +78,15 @@ pub fn repair<S: Storage, T: Storage + Clone>(
     let first = repair.newest_snapshot(files.iter().filter_map(of(FileKind::Snapshot)).rev())?;
     let segments: Vec<u64> = files.iter().filter_map(of(FileKind::Segment)).collect();
     repair.segments(&segments, first, identity)?;
+    // A start ignores the parts of this file that do not verify, or do not continue the log.
+    if let Some(bytes) = redo::read_file(from)? {
+        let copied = into.create(REDO_FILE).and_then(|mut file| {
+            file.append(&bytes)?;
+            file.sync()?;
+            into.sync_directory()
+        });
+        copied.map_err(WriteFault::at(REDO_FILE, "written"))?;
+    }
     Ok(RepairedDirectory { files: repair.files, start: try_start(into)? })
 }
 

@@ -74,7 +74,7 @@ use headcount_base::UnixMs;
 use headcount_config::Config;
 use headcount_net::Tls;
 use headcount_replication::DrainProgress;
-use headcount_store::{Keyspace, Room};
+use headcount_store::{CountedMemory, Keyspace, Room};
 use pubsub::notify::Notifier;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -306,7 +306,28 @@ impl Node {
 
     /// Calls `Evictor::make_room`, without counting the records that wait for the disk.
     pub fn make_room(&self, config: &Config, now_ms: u64, is_needed: bool) -> Room {
-        self.keyspace.evictor().make_room(config, self.uncounted_bytes(), now_ms, is_needed)
+        self.keyspace.evictor().make_room(config, || self.counted_memory(), now_ms, is_needed)
+    }
+
+    /// Whether memory use is above `maxmemory`, and eviction has found no key. This evicts nothing.
+    pub fn is_out_of_memory(&self) -> bool {
+        let config = self.config();
+        config.maxmemory_bytes != 0
+            && self.keyspace.evictor().is_exhausted(&config, self.counted_memory().bytes)
+    }
+
+    /// The memory that counts towards `maxmemory`.
+    #[inline]
+    pub fn counted_memory(&self) -> CountedMemory {
+        let counted_bytes = || {
+            // A buffer that is freed meanwhile is in the first size, and so never counts.
+            let uncounted_bytes = self.uncounted_bytes();
+            headcount_store::allocator::used_bytes().saturating_sub(uncounted_bytes)
+        };
+        match self.progress() {
+            Some(progress) => progress.copies.measure(counted_bytes),
+            None => CountedMemory { bytes: counted_bytes(), is_current: true },
+        }
     }
 
     /// Memory of the records that wait to be written to disk, in bytes.
@@ -314,6 +335,7 @@ impl Node {
     pub fn log_buffer_bytes(&self) -> u64 {
         self.disk().map_or(0, |disk| {
             disk.stats.buffer_bytes.load(Relaxed)
+                + disk.stats.snapshot_buffer_bytes.load(Relaxed)
                 + disk.cluster.progress.buffer_bytes()
                 + self.keyspace.removals.unlogged_bytes()
         })

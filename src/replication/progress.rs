@@ -2,10 +2,10 @@
 //! without the engine's lock.
 
 use headcount_base::NodeId;
-use headcount_store::Keyspace;
+use headcount_store::{CountedMemory, Keyspace};
 use parking_lot::Mutex;
 use std::collections::BTreeSet;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering, fence};
 
 /// What WAIT and WAITAOF count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,6 +33,8 @@ pub(super) struct Confirmed {
 #[derive(Debug, Default)]
 pub struct DrainProgress {
     begun: AtomicU64,
+    /// The last drain that the kernel has, so that it would survive the end of the process.
+    written: AtomicU64,
     /// The last drain that would survive a crash of this node.
     durable: AtomicU64,
     /// The last drain whose journal records are all durable. It is later than `durable` only in a
@@ -42,13 +44,52 @@ pub struct DrainProgress {
     peers: Mutex<Vec<Confirmed>>,
     /// Whether somebody has begun to wait for peers since the last tick.
     is_awaited: AtomicBool,
-    /// Bytes that wait for the disk thread to take them.
-    journal_bytes: AtomicU64,
-    /// Size of the buffers in which batches are encoded.
-    encoding_bytes: AtomicU64,
+    /// Whether somebody has begun to wait for the disks of peers since the last tick.
+    are_disks_awaited: AtomicBool,
+    /// Size of the buffers in which batches are encoded, and of the records that wait for the disk
+    /// thread to take them.
+    buffer_bytes: AtomicU64,
     window_bytes: AtomicU64,
+    /// Tells whether the sizes of the buffers are up to date.
+    pub copies: CopyTracker,
     /// Number of key states that were merged from peers.
     merged: AtomicU64,
+}
+
+/// Counts the steps in which writes are copied on their way to the disk and to peers. A step runs
+/// under the engine's lock. It allocates its buffers first, and reports their sizes before it ends.
+#[derive(Debug, Default)]
+pub struct CopyTracker {
+    begun: AtomicU64,
+    ended: AtomicU64,
+    /// The last measurement that no step has overlapped.
+    counted_bytes: AtomicU64,
+}
+
+impl CopyTracker {
+    pub fn begin(&self) {
+        self.begun.store(self.ended.load(Ordering::Relaxed) + 1, Ordering::Relaxed);
+        fence(Ordering::Release);
+    }
+
+    pub fn end(&self) {
+        self.ended.store(self.begun.load(Ordering::Relaxed), Ordering::Release);
+    }
+
+    /// Measures the memory without the reported buffers. If a step overlaps with `counted_bytes`,
+    /// which would then count some of its buffers, this returns the last measurement before it.
+    #[inline]
+    pub fn measure(&self, counted_bytes: impl FnOnce() -> u64) -> CountedMemory {
+        let ended = self.ended.load(Ordering::Acquire);
+        let bytes = counted_bytes();
+        fence(Ordering::Acquire);
+        let is_current = self.begun.load(Ordering::Relaxed) == ended;
+        if is_current {
+            self.counted_bytes.store(bytes, Ordering::Relaxed);
+            return CountedMemory { bytes, is_current };
+        }
+        CountedMemory { bytes: self.counted_bytes.load(Ordering::Relaxed), is_current }
+    }
 }
 
 impl DrainProgress {
@@ -82,6 +123,17 @@ impl DrainProgress {
         self.durable.fetch_max(drain, Ordering::SeqCst);
     }
 
+    /// The last drain that the kernel has, so that it would survive the end of the process.
+    #[inline]
+    pub fn written(&self) -> u64 {
+        self.written.load(Ordering::SeqCst)
+    }
+
+    /// Records that the log or the redo file has all of this drain.
+    pub fn set_written(&self, drain: u64) {
+        self.written.fetch_max(drain, Ordering::SeqCst);
+    }
+
     /// The last drain whose journal records are all durable. If the node keeps no log, the drain
     /// survives a crash only with the snapshot that is being taken.
     pub fn logged(&self) -> u64 {
@@ -90,6 +142,7 @@ impl DrainProgress {
 
     pub(super) fn set_logged(&self, drain: u64) {
         self.logged.fetch_max(drain, Ordering::SeqCst);
+        self.set_written(drain);
     }
 
     /// Records that the caller waits until peers have confirmed its writes. The next tick drains
@@ -100,6 +153,16 @@ impl DrainProgress {
 
     pub(super) fn take_awaited(&self) -> bool {
         self.is_awaited.swap(false, Ordering::SeqCst)
+    }
+
+    /// Records that the caller waits until peers have its writes on disk. The next tick asks them to
+    /// sync at once.
+    pub fn note_disks_awaited(&self) {
+        self.are_disks_awaited.store(true, Ordering::SeqCst);
+    }
+
+    pub(super) fn take_disks_awaited(&self) -> bool {
+        self.are_disks_awaited.swap(false, Ordering::SeqCst)
     }
 
     /// Number of peers or regions that have the drain with this number.
@@ -132,7 +195,7 @@ impl DrainProgress {
 
     /// Memory used by the encoder, and by records that the disk thread has not taken yet.
     pub fn buffer_bytes(&self) -> u64 {
-        self.journal_bytes.load(Ordering::Relaxed) + self.encoding_bytes.load(Ordering::Relaxed)
+        self.buffer_bytes.load(Ordering::Relaxed)
     }
 
     /// Memory used by the batches that are kept for peers.
@@ -144,12 +207,8 @@ impl DrainProgress {
         self.window_bytes.store(bytes as u64, Ordering::Relaxed);
     }
 
-    pub(super) fn set_journal_bytes(&self, bytes: u64) {
-        self.journal_bytes.store(bytes, Ordering::Relaxed);
-    }
-
-    pub(super) fn set_encoding_bytes(&self, bytes: usize) {
-        self.encoding_bytes.store(bytes as u64, Ordering::Relaxed);
+    pub(super) fn set_buffer_bytes(&self, bytes: usize) {
+        self.buffer_bytes.store(bytes as u64, Ordering::Relaxed);
     }
 
     /// Number of key states that were merged from peers.

@@ -185,15 +185,17 @@ impl Connection<'_> {
                 }
                 let needs_disk =
                     self.shared.node.disk().is_some() && !self.was_busy(overrun.take());
-                if self.session.drains.as_primary.get().is_some() {
+                let is_primary = self.session.drains.as_primary.get().is_some();
+                if is_primary {
                     Box::pin(self.defer_or_confirm(&mut stop)).await?;
-                } else if needs_disk {
+                }
+                if matches!(stop, Stop::Starved) {
+                    self.let_others_execute().await;
+                }
+                if needs_disk && !is_primary {
                     self.await_disk().await?;
                 }
-                match stop {
-                    Stop::Starved => self.send_after_others().await?,
-                    _ => self.send().await?,
-                }
+                self.send().await?;
                 match stop {
                     Stop::Starved => break,
                     Stop::Full => tokio::task::yield_now().await,

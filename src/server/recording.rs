@@ -45,7 +45,7 @@ pub(crate) async fn record(node: Arc<Node>, mut ticks: Interval) {
 
 /// Why the node accepts no writes, if it does not.
 fn hold(node: &Node) -> Option<&'static str> {
-    if node.keyspace.evictor().is_exhausted(&node.config(), node.uncounted_bytes()) {
+    if node.is_out_of_memory() {
         Some("this node has reached maxmemory")
     } else if node.disk().is_some_and(|disk| disk.refusal().is_some()) {
         Some("this node cannot write its log")

@@ -6,7 +6,6 @@ use headcount_command::script::look_at_functions;
 use headcount_config::Config;
 use headcount_node::clock::unix_ms;
 use headcount_node::{ClientHandle, Node};
-use headcount_store::allocator;
 use headcount_store::{MemoryUse, Room};
 use std::future::poll_fn;
 use std::sync::Arc;
@@ -186,7 +185,7 @@ async fn drop_replies(node: Arc<Node>, beat: Beat) {
     let mut ticks = beat.every(REPLIES);
     loop {
         ticks.tick().await;
-        let used_bytes = allocator::used_bytes().saturating_sub(node.uncounted_bytes());
+        let used_bytes = node.counted_memory().bytes;
         let max_bytes = node.config().maxmemory_bytes;
         node.keyspace.memory.set((max_bytes > 0).then_some(MemoryUse { used_bytes, max_bytes }));
         while !node.is_loading()
@@ -215,7 +214,7 @@ async fn sample(node: Arc<Node>, beat: Beat) {
         let config = node.config();
         node.clients.measure_all(config.maxmemory_clients.of(config.maxmemory_bytes));
         let limit_bytes = config.maxmemory_bytes;
-        let counted_bytes = allocator::used_bytes().saturating_sub(node.uncounted_bytes());
+        let counted_bytes = node.counted_memory().bytes;
         let over = limit_bytes != 0 && counted_bytes > limit_bytes;
         node.timer_stats.record_memory_excess(over, std::time::Instant::now());
     }

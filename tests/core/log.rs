@@ -8,6 +8,7 @@ mod damage;
 mod failures;
 mod life;
 mod real;
+mod redo;
 mod repairs;
 mod snapshots;
 mod voters;

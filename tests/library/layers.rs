@@ -60,10 +60,10 @@ const INSIDES: &[Inside] = &[
     },
 ];
 
-/// The files that may contain `unsafe`: smaller boxes, Lua's stack, the counting allocator, and the
-/// system calls of macOS.
+/// The files that may contain `unsafe`: smaller boxes, the mapped redo file, Lua's stack, the
+/// counting allocator, and the system calls of macOS.
 const UNSAFE: &[&str] =
-    &["base/slim.rs", "script/stack.rs", "store/allocator.rs", "system/macos.rs"];
+    &["base/slim.rs", "log/mapped.rs", "script/stack.rs", "store/allocator.rs", "system/macos.rs"];
 
 const FILE_LINES_MAX: usize = 500;
 const FUNCTION_LINES_MAX: usize = 60;

@@ -23,6 +23,7 @@ mod delivery;
 mod flushing;
 mod healing;
 mod heartbeats;
+mod kills;
 mod life;
 mod many_groups;
 mod members;

@@ -17,7 +17,6 @@ use headcount_replication::forwarding::Target;
 use headcount_resp::{Protocol, Span};
 use headcount_script::{Code, Host, ScriptFlags};
 use headcount_store::Scope;
-use headcount_store::allocator::used_bytes;
 use std::sync::atomic::Ordering;
 
 impl<'b> Batch<'b, '_> {
@@ -173,8 +172,7 @@ fn started(code: Code<'_>, args: Args<'_>) -> Option<Started> {
 
 /// Whether memory use still exceeds `maxmemory` after eviction.
 fn is_out_of_memory(node: &Node, config: &headcount_config::Config) -> bool {
-    let counted_bytes = || used_bytes().saturating_sub(node.uncounted_bytes());
-    config.maxmemory_bytes != 0 && counted_bytes() > config.maxmemory_bytes
+    config.maxmemory_bytes != 0 && node.counted_memory().bytes > config.maxmemory_bytes
 }
 
 /// Runs the commands that a script calls.

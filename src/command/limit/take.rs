@@ -108,8 +108,7 @@ fn take(
 /// limits. Reservations can still be released.
 fn check(call: &Call<'_, '_>, takes_any: bool) -> Result<(), CommandError> {
     let node = call.node;
-    let is_exhausted =
-        || node.keyspace.evictor().is_exhausted(&node.config(), node.uncounted_bytes());
+    let is_exhausted = || node.is_out_of_memory();
     if takes_any && is_exhausted() {
         return Err(CommandError::fixed(OUT_OF_MEMORY));
     }

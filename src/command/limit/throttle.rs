@@ -24,8 +24,7 @@ pub(crate) fn throttle(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let verdict = request.judge(known, call.now_ms()).ok_or(CommandError::OVERFLOW)?;
     if let Some(bucket) = verdict.bucket {
         let node = call.node;
-        let is_exhausted =
-            || node.keyspace.evictor().is_exhausted(&node.config(), node.uncounted_bytes());
+        let is_exhausted = || node.is_out_of_memory();
         if request.quantity > 0 && is_exhausted() {
             return Err(CommandError::fixed(OUT_OF_MEMORY));
         }

@@ -49,7 +49,7 @@ pub(crate) fn resolve(
 /// keys.
 pub fn write_refusal(node: &Node) -> Option<String> {
     let config = node.config();
-    if node.keyspace.evictor().is_exhausted(&config, node.uncounted_bytes()) {
+    if node.is_out_of_memory() {
         return Some(OUT_OF_MEMORY.to_owned());
     }
     misconf(node.disk()?, &config)

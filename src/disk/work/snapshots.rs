@@ -51,22 +51,21 @@ impl LogWriterLoop {
     fn suspend(&mut self) {
         let (cluster, now_ms) = (self.disk.cluster.clone(), wall_ms());
         self.is_suspension_due = true;
-        let record_group = {
-            let Some(_beside) = self.node.keyspace.locks.block_scripts_for(SCRIPT) else { return };
+        {
+            let node = self.node.clone();
+            let Some(_beside) = node.keyspace.locks.block_scripts_for(SCRIPT) else { return };
             let mut engine = cluster.engine.lock();
             engine.flush(&self.node.keyspace, cluster.now());
-            let record_group =
-                engine.persistence().take_record_group(&self.node.keyspace, cluster.now());
+            self.take_record_group(&mut engine);
             engine.persistence().suspend_journal(now_ms);
-            record_group
-        };
-        self.accept(record_group);
+        }
         self.is_suspension_due = false;
         self.disk.set_logging(false);
         if !self.unappended.is_empty() && self.retry.is_some() {
             // The disk accepts no writes at present. The node does not depend on the states in
             // these records, so they need not wait in memory.
             self.unappended = without_states(std::mem::take(&mut self.unappended), now_ms).into();
+            self.report_handed_over();
         }
         self.disk.request_sync();
     }
@@ -149,20 +148,21 @@ impl LogWriterLoop {
 
     fn begin_snapshot(&mut self, beside_scripts: ScriptsBlocked<'_>) -> Result<(), String> {
         let cluster = self.disk.cluster.clone();
-        let (record_group, replica_state) = {
+        let replica_state = {
             let _beside_scripts = beside_scripts;
             let mut engine = cluster.engine.lock();
             engine.flush(&self.node.keyspace, cluster.now());
             engine.persistence().begin_snapshot();
-            let record_group =
-                engine.persistence().take_record_group(&self.node.keyspace, cluster.now());
-            (record_group, engine.durability().replica_state_record())
+            self.take_record_group(&mut engine);
+            engine.durability().replica_state_record()
         };
-        self.accept(record_group);
         if !self.unappended.is_empty() {
             return Err("too many writes are waiting for the disk".to_owned());
         }
-        let rotated = self.writer.rotate();
+        let rotated = self.writer.write().and_then(|_| {
+            self.report_handed_over();
+            self.writer.rotate()
+        });
         let failure = rotated.as_ref().err().map(WriteFault::to_string);
         self.report_write(rotated, Instant::now());
         if let Some(failure) = failure {

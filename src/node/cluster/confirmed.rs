@@ -58,8 +58,8 @@ impl Node {
 
     /// Waits until all writes up to `drain` are confirmed, which may never happen.
     pub async fn confirmed(&self, what: Confirmation, drain: u64) {
-        if let Some(cluster) = self.cluster.as_ref().filter(|_| !what.is_there(self, drain)) {
-            cluster.await_peers();
+        if !what.is_there(self, drain) {
+            self.hurry(what);
         }
         loop {
             // Subscribe before the check, so that a confirmation in between is not missed.
@@ -73,6 +73,16 @@ impl Node {
                 () = or_never(by_disk) => {}
             }
         }
+    }
+
+    /// Has the peers and disks that a client waits for confirm at once, not at their next turn.
+    fn hurry(&self, what: Confirmation) {
+        if let Confirmation::OnDisk { here, count, .. } = what {
+            self.disk().filter(|_| here).inspect(|disk| disk.request_sync());
+            let peers = self.cluster.as_ref().filter(|_| count > 0);
+            peers.inspect(|cluster| cluster.progress.note_disks_awaited());
+        }
+        self.cluster.as_ref().inspect(|cluster| cluster.await_peers());
     }
 }
 

@@ -5,6 +5,7 @@
 //! [`DrainProgress`](headcount_replication::DrainProgress) has the numbers.
 
 mod growth;
+mod redo;
 pub(crate) mod snapshots;
 
 use crate::Cluster;
@@ -13,6 +14,7 @@ use headcount_config::Config;
 use headcount_store::Keyspace;
 use headcount_store::allocator::recently_used_bytes;
 use parking_lot::{Condvar, Mutex};
+use redo::RedoFile;
 use snapshots::Snapshots;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -45,6 +47,7 @@ pub struct Disk {
     is_logging: AtomicBool,
     /// Whether the node is about to end, so that writes are logged whatever `appendonly` says.
     is_closing: AtomicBool,
+    pub redo: RedoFile,
     pub stats: DiskStats,
     /// Requests for snapshots, and the result of the last one.
     pub snapshots: Snapshots,
@@ -70,6 +73,8 @@ pub struct DiskStats {
     pub pending_bytes: AtomicU64,
     /// Memory of the buffers for bytes that are not durable yet, including spare capacity.
     pub buffer_bytes: AtomicU64,
+    /// Memory that is set aside for the buffers of the snapshot that is being written.
+    pub snapshot_buffer_bytes: AtomicU64,
     /// Number of syncs of the log.
     pub fsyncs: AtomicU64,
     /// How often a writer had to wait for a slow disk, with `everysec`.
@@ -101,6 +106,7 @@ impl Disk {
             is_ending: AtomicBool::new(false),
             is_logging: AtomicBool::new(false),
             is_closing: AtomicBool::new(false),
+            redo: RedoFile::default(),
             stats: DiskStats::default(),
             snapshots: Snapshots::default(),
             pending_since: AtomicU64::new(0),

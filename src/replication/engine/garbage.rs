@@ -82,9 +82,8 @@ impl ReplicationEngine {
         {
             // A report that covers this batch shows that its sender was still on the side after the
             // GC epoch. An earlier one may precede a contact that has brought the garbage here.
-            let (me, division, progress) = (self.me(), self.moves.division(), &*self.progress);
-            let frame =
-                self.outbound.append_empty(&BatchContext { keyspace, me, division, progress, now });
+            let (me, division) = (self.me(), self.moves.division());
+            let frame = self.outbound.append_empty(&BatchContext { keyspace, me, division, now });
             self.record_batches(&[frame]);
         }
         self.collector.close(keyspace, listed, (self.versions.holds(), self.versions.may()));

@@ -140,8 +140,7 @@ impl ReplicationEngine {
             notes: settings.notes_max,
         };
         self.outbound.trim(&possible_ends, all_hold, limits);
-        self.progress
-            .set_window_bytes(self.outbound.batch_log().bytes() + self.rejoining.replayed_bytes());
+        self.report_buffers();
     }
 
     /// The last batch that only such members lack as will not be sent it, because they have to

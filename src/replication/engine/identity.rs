@@ -216,6 +216,7 @@ impl ReplicationEngine {
         latest: u64,
         now: Now,
     ) {
+        self.close_batch();
         self.end_side();
         self.abandon_tenure(keyspace);
         self.roles.quorum.withdraw_vote();
@@ -261,6 +262,7 @@ impl ReplicationEngine {
         if self.rejoining.waiting() == 0 || self.identity.is_asking() || !self.has_fetched() {
             return;
         }
+        self.close_batch();
         // After a takeover, a tenure may lack writes that this node has acknowledged.
         let takeovers = Some(self.roles.quorum.voters.takeovers());
         let is_led = |it: &PeerState| {
@@ -275,12 +277,11 @@ impl ReplicationEngine {
         let reports = VersionReports { identity, versions, view, peers };
         let fetched = Fetched { reports, division, has_all_remote };
         for deltas in rejoining.merge_due(keyspace, &fetched, outbound.batch_log().last(), now) {
-            let (me, progress) = (self.me(), &*self.progress);
-            let context = BatchContext { keyspace, me, division: None, progress, now };
+            let context = BatchContext { keyspace, me: self.me(), division: None, now };
             let frame = self.outbound.append_atomic(&context, deltas);
             self.record_batches(&[frame]);
             self.recent_merges.note_unlisted(self.versions.may());
-            self.progress.set_journal_bytes(self.durability().journal_bytes() as u64);
+            self.report_buffers();
             // An old group must not drop a key before the new group has this batch.
             self.restart_move_step();
         }

@@ -184,7 +184,10 @@ impl ReplicationEngine {
         self.note_foreign_writes(|| [(sender, head.seq)].into());
         self.peers.note_accepted(sender.node_id());
         if let Some(journal) = &mut self.journal {
+            self.progress.copies.begin();
             journal.received(sender.node_id(), frame);
+            self.report_buffers();
+            self.progress.copies.end();
         }
         let is_missing = self.versions.received(sender, head.seq, has_gap);
         if let Some(peer) = self.peers.get_mut(&sender.node_id()) {

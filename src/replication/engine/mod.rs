@@ -26,6 +26,7 @@ mod atomic_writes;
 mod catching_up;
 mod commands;
 mod disk;
+mod drains;
 mod garbage;
 mod held_frames;
 mod housekeeping;
@@ -56,7 +57,7 @@ pub use interfaces::{
 };
 pub use roles::Roles;
 
-use super::absence::{Absence, Side, window_bytes};
+use super::absence::{Absence, Side};
 use super::anti_entropy::{DeferredRoots, RecentMerges, SecondRound};
 use super::caller::Now;
 use super::capabilities::Capability;
@@ -67,7 +68,7 @@ use super::identity::ReplicaIdentity;
 use super::journal::Journal;
 use super::members::{FailureDetector, MembershipView};
 use super::merging::Merger;
-use super::outbound::{BatchContext, Outbound};
+use super::outbound::Outbound;
 use super::peers::PeerTable;
 use super::progress::DrainProgress;
 use super::recorder::EventRecorder;
@@ -77,11 +78,9 @@ use super::settings::ReplicationSettings;
 use super::synced::Synced;
 use super::versions::{EndedBatchLogs, VersionReports, Versions};
 use super::wire::message::{EmptyStart, Finding};
-use super::wire::{EncodedFrame, Service};
-use crate::wire::VersionVector;
 use catching_up::Staleness;
 use headcount_base::{MonoMs, NodeId, Replica};
-use headcount_store::{DrainExtent, Keyspace};
+use headcount_store::Keyspace;
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 use reports::Reported;
@@ -286,19 +285,6 @@ impl ReplicationEngine {
         self.end_tick(deadline_ms);
     }
 
-    fn flush_and_request_acks(&mut self, keyspace: &Keyspace, now: Now) {
-        // A client that begins to wait later may have written after the drain.
-        let is_awaited =
-            !self.durability().is_under_back_pressure() && self.progress.take_awaited();
-        self.flush(keyspace, now);
-        if is_awaited && self.notices.latest().service == Service::Ending {
-            // Other groups would otherwise find a gap at the end of this node's batch log.
-            self.outbound.request_all_acks();
-        } else if is_awaited {
-            self.outbound.request_acks();
-        }
-    }
-
     /// Replaces [`ReplicationEngine::tick`] while a script runs. It does what needs no keys of the
     /// script, so this node keeps sending heartbeats.
     pub fn tick_beside_script(&mut self, keyspace: &Keyspace, now: Now) {
@@ -360,24 +346,6 @@ impl ReplicationEngine {
         }
     }
 
-    /// Drains local writes immediately, unless the journal is full.
-    pub fn flush(&mut self, keyspace: &Keyspace, now: Now) {
-        if !self.durability().is_under_back_pressure() {
-            self.drain(keyspace, now);
-        }
-    }
-
-    /// Replaces [`ReplicationEngine::flush`] while a script runs, and drains the shards that the
-    /// script does not hold.
-    pub fn flush_beside_script(&mut self, keyspace: &Keyspace, now: Now) {
-        if !self.durability().is_under_back_pressure() {
-            // This drain is never marked as finished, as dirty keys may be left. Clients wait for
-            // the next one.
-            self.progress.begin();
-            self.drain_to_batch_log(keyspace, DrainExtent::BesideScript, now);
-        }
-    }
-
     /// The replica as which this node writes.
     fn me(&self) -> Replica {
         self.identity.replica()
@@ -403,7 +371,7 @@ impl ReplicationEngine {
         if self.ticks.begin(now) {
             self.gate.note_progress(now.mono_ms);
         }
-        if keyspace.has_dirty() {
+        if keyspace.has_dirty() || self.outbound.open_batch().is_some() {
             self.ticks.pace_drain(self.settings().tick_ms);
         }
     }
@@ -412,70 +380,5 @@ impl ReplicationEngine {
         self.ticks.plan(deadline_ms, self.identity.settings());
         let timeout_ms = self.settings().node_timeout_ms;
         self.stalls.expect_tick(self.ticks.due_ms(), self.lease_ms(), timeout_ms);
-    }
-
-    /// Tells the store that it needs no tombstones, if no other node can have its data.
-    fn note_unshared(&self, keyspace: &Keyspace) {
-        if self.settings().is_alone() && self.view.others().next().is_none() {
-            keyspace.note_unshared();
-        }
-    }
-
-    /// Drains all dirty keys into the batch log.
-    fn drain(&mut self, keyspace: &Keyspace, now: Now) {
-        self.note_unshared(keyspace);
-        let drain = self.progress.begin();
-        self.drain_to_batch_log(keyspace, DrainExtent::Whole, now);
-        // The new batches contain the backup payloads that RESTORE has merged, so the upper bound
-        // has to cover these.
-        let mut merged = self.collector.record().take_merged();
-        merged.retain(|batch_log, _| *batch_log != self.me());
-        self.versions.expect(&merged);
-        self.outbound.finish_drain(drain);
-        // A node without peers need not keep batches for anybody.
-        let window_bytes = window_bytes(self.settings(), keyspace.memory.get());
-        if !keyspace.has_peers() || self.outbound.batch_log().bytes() > window_bytes {
-            self.trim_batch_log(keyspace, now);
-        }
-    }
-
-    fn drain_to_batch_log(&mut self, keyspace: &Keyspace, extent: DrainExtent, now: Now) {
-        if keyspace.has_dirty() {
-            let ReplicationEngine { identity, versions, view, peers, progress, moves, .. } = self;
-            let (me, division) = (identity.replica(), moves.division());
-            let context = BatchContext { keyspace, me, division, progress, now };
-            let reports = VersionReports { identity, versions, view, peers };
-            self.outbound.discard_confirmed(|within| reports.all_hold(within));
-            self.outbound.are_batches_held = peers.capabilities().all_read(Capability::HeldBatches);
-            let needs_states =
-                keyspace.has_peers() || self.journal.as_ref().is_none_or(Journal::has_states);
-            let frames = self.outbound.drain(&context, extent, versions.may(), needs_states);
-            self.record_batches(&frames);
-        } else {
-            self.outbound.free_buffers();
-        }
-        self.release_bundles(keyspace, now);
-        self.progress.set_encoding_bytes(self.outbound.buffer_bytes());
-        self.progress
-            .set_window_bytes(self.outbound.batch_log().bytes() + self.rejoining.replayed_bytes());
-        // The journal may also have grown by batches of peers.
-        self.progress.set_journal_bytes(self.durability().journal_bytes() as u64);
-    }
-
-    /// Records new batches of this node in the journal and in its version vectors.
-    fn record_batches(&mut self, frames: &[EncodedFrame]) {
-        if let Some(journal) = &mut self.journal {
-            let node = self.identity.settings().node;
-            frames.iter().for_each(|frame| journal.own(node, frame));
-        }
-        if !frames.is_empty() {
-            self.assert_only_writer(frames.len() as u64);
-            self.versions.wrote(self.identity.replica(), self.outbound.batch_log().last());
-        }
-        let keys = self.outbound.take_atomic_keys();
-        if !keys.is_empty() && !self.settings().is_alone() {
-            let within = VersionVector::from([(self.me(), self.outbound.batch_log().last())]);
-            self.recent_merges.note(&within, keys);
-        }
     }
 }

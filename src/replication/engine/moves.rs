@@ -28,6 +28,7 @@ impl ReplicationEngine {
     }
 
     pub(super) fn restart_move_step(&mut self) {
+        self.close_batch();
         self.moves.restart_step(self.view.slot_map(), &self.identity.settings().group);
     }
 

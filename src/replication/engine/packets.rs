@@ -35,6 +35,10 @@ impl ReplicationEngine {
                 return Affected::AllPeers;
             }
             Packet::AckRequest(()) => self.receive_ack_request(node, now),
+            Packet::DiskRequest(()) => {
+                self.journal.iter_mut().for_each(|it| it.awaited_drain = self.progress.ticket());
+                return Affected::AllPeers;
+            }
             Packet::Standing(standing) => self.receive_standing(node, standing, now),
             Packet::Synced(message) => self.receive_for_synced(node, message, now),
             // The owner of the sockets handles these packets itself (`Packet::single_server_in`).

@@ -74,6 +74,7 @@ impl ReplicationEngine {
 
     /// Sends the heartbeats, acknowledgements and version reports that are due.
     pub(super) fn send_acks(&mut self, now: Now) {
+        self.close_batch();
         self.check_side(now);
         let standing = Standing {
             view: self.view.hash(),

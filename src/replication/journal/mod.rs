@@ -9,6 +9,7 @@
 mod collections;
 mod coverage;
 mod record_group_count;
+mod redo;
 pub mod replay;
 mod replica_state;
 pub mod saving;
@@ -71,6 +72,9 @@ pub(crate) const STATE_WITH_SAME_WRITES: u8 = 15;
 /// Record kind: like [`STATE_WITH_SAME_WRITES`], but it also omits the view, and its vectors
 /// have only the entries that were raised. Both grow with each node that the cluster has had.
 pub(crate) const STATE_IN_SAME_VIEW: u8 = 16;
+/// Record kind: the beginning of a batch of this node, which a start has found in the redo file.
+/// The payload is that of [`BATCH`].
+pub(crate) const OPEN_BATCH: u8 = 17;
 /// Flag that is added to [`BATCH`] for a batch of this node itself.
 pub(crate) const OWN: u8 = 32;
 /// Flag that is added to the kind of a record with a compressed payload.
@@ -117,6 +121,8 @@ pub(crate) fn has_states(kind: u8) -> bool {
 pub struct RecordGroup {
     /// Identifies the record group when the disk reports it as durable. Numbers are consecutive.
     pub number: u64,
+    /// The last drain of which these records and the earlier ones have all.
+    pub drain: u64,
     pub records: Vec<JournalRecord>,
 }
 
@@ -186,6 +192,8 @@ pub(crate) struct Journal {
     count: RecordGroupCount,
     /// With whom this node may connect, according to the durable records.
     announced: Announced,
+    /// The drain whose record group a client of a peer waits for.
+    pub(crate) awaited_drain: u64,
 }
 
 impl Journal {
@@ -434,12 +442,13 @@ impl Journal {
         self.push(kind, payload);
         self.replica_state = Some(replica_state);
         self.bytes = 0;
+        let drain = claims.drain;
         self.marks.push_back(PendingRecordGroup {
             number: self.last_taken,
             total: self.total_taken,
             claims,
         });
-        RecordGroup { number: self.last_taken, records: std::mem::take(&mut self.records) }
+        RecordGroup { number: self.last_taken, drain, records: std::mem::take(&mut self.records) }
     }
 
     /// Reports that all record groups up to this one are durable. Returns what the node would now

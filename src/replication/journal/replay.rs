@@ -5,13 +5,13 @@ use super::collections::read_tombstones;
 use super::replica_state::ReplicaState;
 use super::{
     BATCH, COMPRESSED, DIVIDED_STATE, DROPPED, DROPPED_SLOTS, ExpiredIncarnations, FRESH_STATE,
-    FreshState, OWN, REMOVED, REMOVED_AND_BATCH, REPLICA_STATE, RESUMED, Removed, STABLE,
-    STATE_IN_SAME_GROUPS, STATE_IN_SAME_VIEW, STATE_WITH_SAME_WRITES, STATES, SUSPENDED,
+    FreshState, OPEN_BATCH, OWN, REMOVED, REMOVED_AND_BATCH, REPLICA_STATE, RESUMED, Removed,
+    STABLE, STATE_IN_SAME_GROUPS, STATE_IN_SAME_VIEW, STATE_WITH_SAME_WRITES, STATES, SUSPENDED,
     has_states,
 };
 use crate::caller::InputFault;
 use crate::rejoin::ReplayedBatches;
-use crate::wire::batch::{EncodedStates, FRAME_BYTES_MAX};
+use crate::wire::batch::{BatchHead, EncodedStates, FRAME_BYTES_MAX};
 use crate::wire::{batch, decompress};
 use headcount_base::codec::Malformed;
 use headcount_base::{Name, Replica, UnixMs};
@@ -80,6 +80,15 @@ pub enum RecordedChange {
     Removed(Vec<(u16, Name)>),
     DroppedSlots(SlotSet),
     FreshState(Box<FreshState>),
+}
+
+/// Whose batch a record has.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum BatchOrigin {
+    Peer,
+    Own,
+    /// This node's, as far as it had been drained for replies when the process ended.
+    OwnOpen,
 }
 
 impl RecordStates<'_> {
@@ -183,11 +192,13 @@ impl JournalReplay {
         if kind & !(COMPRESSED | OWN) == REMOVED_AND_BATCH {
             let (change, batch) = removed(payload)?;
             let batch = decompressed(BATCH | kind & COMPRESSED, batch)?;
-            return Ok(ReplayStep::ChangeAndMerge(change, self.batch(true, batch)?));
+            return Ok(ReplayStep::ChangeAndMerge(change, self.batch(BatchOrigin::Own, batch)?));
         }
         let payload = decompressed(kind, payload)?;
         Ok(match kind & !(COMPRESSED | OWN) {
-            BATCH => ReplayStep::Merge(self.batch(kind & OWN != 0, payload)?),
+            BATCH if kind & OWN == 0 => ReplayStep::Merge(self.batch(BatchOrigin::Peer, payload)?),
+            BATCH => ReplayStep::Merge(self.batch(BatchOrigin::Own, payload)?),
+            OPEN_BATCH => ReplayStep::Merge(self.batch(BatchOrigin::OwnOpen, payload)?),
             STATES => {
                 let (head, EncodedStates { bytes, count }) = batch::split_answer(&payload)?;
                 self.replica_state().note_states(&head.may);
@@ -283,24 +294,35 @@ impl JournalReplay {
         Ok(())
     }
 
+    /// Whether a record has the batch that follows the last one of this node.
+    pub(super) fn is_next_own_batch(&self, payload: &[u8]) -> Result<bool, InputFault> {
+        let (replica, head, _) = split_record(payload)?;
+        Ok(self.replica_state.as_ref().is_some_and(|state| {
+            state.node == replica.node_id()
+                && state.epochs.latest_first().any(|epoch| epoch == replica.epoch)
+                && state.may.get(&replica).map_or(1, |last| last + 1) == head.seq
+        }))
+    }
+
     fn batch<'a>(
         &mut self,
-        own: bool,
+        origin: BatchOrigin,
         payload: Cow<'a, [u8]>,
     ) -> Result<RecordStates<'a>, InputFault> {
-        let (node, batch) = payload
-            .split_first_chunk()
-            .ok_or(InputFault::Malformed("a batch without a node id"))?;
-        let (head, EncodedStates { bytes, count }) = batch::split_batch(batch)?;
-        let replica = Replica { node: u32::from_le_bytes(*node), epoch: head.epoch };
-        if own {
-            self.replica_state().note_own_batch(replica, head.seq);
-            if self.replica_state().view.iter().any(|entry| entry.node != replica.node_id()) {
-                self.own_batches.push(replica, head.seq, batch);
-            }
-        } else {
-            self.replica_state().expect_batch(replica, head.seq);
+        let (replica, head, EncodedStates { bytes, count }) = split_record(&payload)?;
+        let state = self.replica_state();
+        // Peers may have got an open batch with further writes, so the node does not hold it.
+        let is_whole = origin == BatchOrigin::Own
+            || origin == BatchOrigin::OwnOpen && !state.epochs.is_open(replica.epoch);
+        match is_whole {
+            true => state.note_own_batch(replica, head.seq),
+            false => state.expect_batch(replica, head.seq),
+        }
+        if origin == BatchOrigin::Peer {
             self.batches.push((self.taken, replica, head.seq));
+        } else if state.view.iter().any(|entry| entry.node != replica.node_id()) {
+            let batch = payload.get(size_of::<u32>()..).unwrap_or_default();
+            self.own_batches.push(replica, head.seq, batch);
         }
         let start = payload.len() - bytes.len();
         Ok(self.states(payload, start, count))
@@ -338,6 +360,14 @@ impl JournalReplay {
     fn replica_state(&mut self) -> &mut ReplicaState {
         self.replica_state.get_or_insert_default()
     }
+}
+
+/// Splits the record of a batch into its writer, its head and its states.
+fn split_record(payload: &[u8]) -> Result<(Replica, BatchHead, EncodedStates<'_>), InputFault> {
+    let (node, batch) =
+        payload.split_first_chunk().ok_or(InputFault::Malformed("a batch without a node id"))?;
+    let (head, states) = batch::split_batch(batch)?;
+    Ok((Replica { node: u32::from_le_bytes(*node), epoch: head.epoch }, head, states))
 }
 
 /// Reads expired incarnations, and checks that their databases exist. Also returns the bytes that

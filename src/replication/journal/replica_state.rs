@@ -290,7 +290,7 @@ impl ReplicaState {
         vector::raise(&mut self.holds, batch_log, seq);
     }
 
-    /// Records that the state may contain a part of a peer's batch.
+    /// Records that the state may contain a part of a batch.
     pub(crate) fn expect_batch(&mut self, batch_log: Replica, seq: u64) {
         vector::raise(&mut self.may, batch_log, seq);
     }

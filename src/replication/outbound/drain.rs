@@ -1,13 +1,16 @@
 //! Drains the store into batches of this node's batch log.
+//!
+//! A drain adds to the *open batch*, which enters the batch log when it is closed. A node with a log
+//! drains before its replies, and closes the batch only at the next tick, so that peers do not get a
+//! batch for each reply.
 
 use super::Outbound;
 use super::baselines::Baselines;
 use crate::caller::Now;
 use crate::groups::Division;
-use crate::progress::DrainProgress;
-use crate::wire::batch::{DbKey, Deltas};
+use crate::wire::batch::{BatchHead, DbKey, Deltas};
 use crate::wire::{EncodedFrame, Marks, VersionVector, vector};
-use headcount_base::{Name, Replica, Stamp, is_planted};
+use headcount_base::{MonoMs, Name, Replica, Stamp, is_planted};
 use headcount_crdt::{Delta, Incarnation, Kind};
 use headcount_store::{DrainExtent, DrainTarget, Drained, Keyspace};
 
@@ -21,25 +24,51 @@ pub(crate) struct BatchContext<'a> {
     pub(crate) me: Replica,
     /// Tells which keys other groups need; `None` if they need no batch of their own.
     pub(crate) division: Option<&'a Division>,
-    /// Receives the size of the encoder's buffer.
-    pub(crate) progress: &'a DrainProgress,
     pub(crate) now: Now,
 }
 
 /// The states of a batch, with marks on those that multi-key commands have changed.
+#[derive(Debug)]
 pub(super) struct MarkedStates {
     pub(crate) deltas: Deltas,
     pub(crate) marks: Marks,
 }
 
 /// A batch that is being written.
-pub(super) struct Draft<'a> {
+#[derive(Debug)]
+pub(super) struct Draft {
     pub(crate) states: MarkedStates,
     pub(crate) baselines: Baselines,
     /// The keys that this node's multi-key commands have changed.
     pub(crate) atomic_keys: Vec<DbKey>,
     /// The states that nodes of other groups need; `None` if they get the whole batch.
-    pub(crate) remote: Option<(&'a Division, MarkedStates)>,
+    pub(crate) remote: Option<MarkedStates>,
+}
+
+/// What the last drain into a batch has to say about the whole batch.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct BatchEnd {
+    pub(super) epoch: u32,
+    /// No stamp in the batch is later than this one.
+    pub(super) stamp: Stamp,
+    /// Every write up to this stamp is in the batch or in an earlier one.
+    pub(super) upto: Stamp,
+    pub(super) drained_ms: MonoMs,
+}
+
+/// The batch to which further drains may add.
+#[derive(Debug)]
+pub(super) struct OpenBatch {
+    draft: Draft,
+    end: BatchEnd,
+}
+
+impl BatchContext<'_> {
+    /// Ends a batch whose states have just been read.
+    pub(super) fn end(&self, upto: Stamp) -> BatchEnd {
+        let stamp = self.keyspace.stamp(self.now.wall_ms.get());
+        BatchEnd { epoch: self.me.epoch, stamp, upto, drained_ms: self.now.mono_ms }
+    }
 }
 
 impl MarkedStates {
@@ -59,25 +88,22 @@ impl MarkedStates {
     }
 }
 
-impl<'a> Draft<'a> {
+impl Draft {
     /// Creates a draft that has these deltas, and neither baselines nor marks.
-    pub(crate) fn new(deltas: Deltas) -> Draft<'a> {
+    pub(crate) fn new(deltas: Deltas) -> Draft {
         let (states, baselines) = (MarkedStates::new(deltas), Baselines::default());
         Draft { states, baselines, atomic_keys: Vec::new(), remote: None }
     }
 
     /// Creates a draft that also collects the states for other groups, if there is a `division`.
-    pub(super) fn divided(
-        deltas: Deltas,
-        division: Option<&'a Division>,
-        stamp: Stamp,
-    ) -> Draft<'a> {
-        let remote = division.map(|division| (division, MarkedStates::new(Deltas::new(stamp))));
+    pub(super) fn divided(deltas: Deltas, division: Option<&Division>, stamp: Stamp) -> Draft {
+        let remote = division.map(|_| MarkedStates::new(Deltas::new(stamp)));
         Draft { remote, ..Draft::new(deltas) }
     }
 
-    fn add(&mut self, Drained { db, name, delta, baseline, is_multi_key }: Drained<'_>) {
-        self.push(db, name, delta, is_multi_key.then_some(0));
+    fn add(&mut self, division: Option<&Division>, drained: Drained<'_>) {
+        let Drained { db, name, delta, baseline, is_multi_key } = drained;
+        self.push(division, (db, name), delta, is_multi_key.then_some(0));
         if is_multi_key {
             self.atomic_keys.push((db, Name::from_slice(name)));
         }
@@ -86,13 +112,24 @@ impl<'a> Draft<'a> {
         }
     }
 
-    fn push(&mut self, db: u16, name: &[u8], delta: &Delta<'_>, hops: Option<u8>) {
+    fn push(
+        &mut self,
+        division: Option<&Division>,
+        (db, name): (u16, &[u8]),
+        delta: &Delta<'_>,
+        hops: Option<u8>,
+    ) {
         self.states.push(db, name, delta, hops);
-        if let Some((division, states)) = &mut self.remote
+        if let Some((division, states)) = division.zip(self.remote.as_mut())
             && division.is_remote(db, name)
         {
             states.push(db, name, delta, hops);
         }
+    }
+
+    fn heap_bytes(&self) -> usize {
+        let states = self.remote.iter().chain([&self.states]);
+        states.map(|it| it.deltas.capacity_bytes()).sum::<usize>() + self.baselines.heap_bytes()
     }
 }
 
@@ -106,9 +143,9 @@ fn is_of_limit(delta: &Delta<'_>) -> bool {
 }
 
 impl Outbound {
-    /// Drains the store, and returns the frames of the new batches. `may` is the upper bound of
-    /// this node's state. Unless `needs_states` is set, because peers or the log read them, the
-    /// batches are empty.
+    /// Drains the store into the open batch, and returns the frames of batches that have become
+    /// full. `may` is the upper bound of this node's state. Unless `needs_states` is set, because
+    /// peers or the log read them, the batches are empty.
     #[inline(never)] // benches/instructions counts the calls of this function.
     pub(crate) fn drain(
         &mut self,
@@ -123,8 +160,11 @@ impl Outbound {
             false => (DrainTarget::Log, None),
         };
         let stamp = keyspace.stamp(now_ms.get());
-        let mut draft = Draft::divided(self.buffers.begin(stamp), division, stamp);
-        let (mut frames, mut has_changes, mut split) = (Vec::new(), false, Vec::new());
+        let (mut draft, earlier) = match self.open.take() {
+            Some(OpenBatch { draft, end }) => (draft, Some(end.upto)),
+            None => (Draft::divided(self.buffers.begin(stamp), division, stamp), None),
+        };
+        let (mut frames, mut has_changes, mut split) = (Vec::new(), earlier.is_some(), Vec::new());
         keyspace.drain(target, extent, &mut |drained| {
             has_changes = true;
             if !needs_states {
@@ -135,33 +175,52 @@ impl Outbound {
                 split.push((drained.db, Name::from_slice(drained.name)));
             }
             self.has_limits |= is_of_limit(drained.delta);
-            draft.add(drained);
-            context.progress.set_encoding_bytes(draft.states.deltas.bytes());
+            draft.add(division, drained);
             if draft.states.deltas.bytes() >= BATCH_BYTES_MAX {
                 let next = Draft::divided(Deltas::new(stamp), division, stamp);
                 let full = std::mem::replace(&mut draft, next);
-                frames.push(self.push(context, full, Stamp::NEVER));
+                frames.push(self.push(full, context.end(Stamp::NEVER)));
             }
         });
         // Multi-key commands cannot be blocked while a script runs.
         let is_whole = extent == DrainExtent::Whole;
         if !split.is_empty() && self.are_batches_held {
-            let needs = self.atomic_writes.take_needs(&split);
-            if let Some((division, states)) = &mut draft.remote
-                && split.iter().any(|(db, name)| division.is_remote(*db, name))
-            {
-                states.marks.needs = needs.all;
-            }
-            draft.states.marks.needs = needs.direct;
+            self.note_needs(&mut draft, division, &split);
         } else if !split.is_empty() && is_whole {
             self.complete_commands(context, &mut draft, may);
         }
         // The log needs even an empty batch: its number tells which states precede a deletion.
         if draft.states.deltas.count() > 0 || has_changes && target == DrainTarget::Log {
-            let upto = if is_whole { stamp } else { Stamp::NEVER };
-            frames.push(self.push(context, draft, upto));
+            let upto = if is_whole { stamp } else { earlier.unwrap_or(Stamp::NEVER) };
+            self.open = Some(OpenBatch { draft, end: context.end(upto) });
         }
         frames
+    }
+
+    /// Appends the open batch to the batch log, and returns its frame.
+    #[inline]
+    pub(crate) fn close_batch(&mut self) -> Option<EncodedFrame> {
+        self.open.as_ref()?;
+        self.open.take().map(|OpenBatch { draft, end }| self.push(draft, end))
+    }
+
+    /// The head that the open batch would get now, and its encoded states.
+    pub(crate) fn open_batch(&self) -> Option<(BatchHead, &[u8])> {
+        let OpenBatch { draft, end } = self.open.as_ref()?;
+        let deltas = &draft.states.deltas;
+        Some((self.next_head(deltas, *end), deltas.as_bytes()))
+    }
+
+    /// Marks a batch as needing those in which other nodes have written the keys `split`
+    /// atomically with others (see `atomic_writes`).
+    fn note_needs(&mut self, draft: &mut Draft, division: Option<&Division>, split: &[DbKey]) {
+        let needs = self.atomic_writes.take_needs(split);
+        if let Some((division, states)) = division.zip(draft.remote.as_mut())
+            && split.iter().any(|(db, name)| division.is_remote(*db, name))
+        {
+            vector::join(&mut states.marks.needs, &needs.all);
+        }
+        vector::join(&mut draft.states.marks.needs, &needs.direct);
     }
 
     /// Adds the keys that other nodes have written atomically with keys of the batch, because some
@@ -169,24 +228,24 @@ impl Outbound {
     fn complete_commands(
         &mut self,
         context: &BatchContext<'_>,
-        draft: &mut Draft<'_>,
+        draft: &mut Draft,
         may: &VersionVector,
     ) {
-        let keyspace = context.keyspace;
+        let (keyspace, division) = (context.keyspace, context.division);
         let _blocked = keyspace.merge_together();
         let target = DrainTarget::Peers { now_ms: context.now.wall_ms.get() };
-        keyspace.drain(target, DrainExtent::MultiKeyWrites, &mut |drained| draft.add(drained));
+        keyspace.drain(target, DrainExtent::MultiKeyWrites, &mut |it| draft.add(division, it));
         let written = draft.baselines.iter().map(|(key, _)| key);
         for (((db, name), hops), merged) in self.atomic_writes.take_with(written) {
             if let Some(part) = keyspace.states().part(db, &name, &merged) {
-                draft.push(db, &name, &Delta::Key(&part), Some(hops));
+                draft.push(division, (db, &name), &Delta::Key(&part), Some(hops));
             }
         }
         let mut may = may.clone();
         if self.batch_log.last() > 0 {
             vector::raise(&mut may, context.me, self.batch_log.last());
         }
-        if let Some((_, states)) = &mut draft.remote {
+        if let Some(states) = &mut draft.remote {
             states.marks.may.clone_from(&may);
         }
         draft.states.marks.may = may;
@@ -199,6 +258,6 @@ impl Outbound {
 
     /// Capacity of the buffers for encoding batches, in bytes.
     pub(crate) fn buffer_bytes(&self) -> usize {
-        self.buffers.bytes()
+        self.buffers.bytes() + self.open.as_ref().map_or(0, |open| open.draft.heap_bytes())
     }
 }

@@ -19,8 +19,8 @@ use super::wire::message::KIND_BATCH;
 use super::wire::{EncodedFrame, Marked, Marks, VersionVector};
 use atomic_writes::AtomicWrites;
 use batch_log::BatchFrames;
-use drain::{Draft, MarkedStates};
-use headcount_base::Stamp;
+use drain::{BatchEnd, Draft, MarkedStates, OpenBatch};
+use headcount_base::{Stamp, assert_rule};
 use std::ops::RangeInclusive;
 
 pub(crate) use batch_log::{
@@ -33,6 +33,9 @@ pub(crate) use round_cost::is_round_cheaper;
 #[derive(Debug, Default)]
 pub(crate) struct Outbound {
     batch_log: BatchLog,
+    open: Option<OpenBatch>,
+    /// Number of batches that this boot has appended, to any batch log.
+    appended: u64,
     /// Buffers that are reused for encoding batches.
     buffers: BatchBuffers,
     atomic_writes: AtomicWrites,
@@ -47,6 +50,10 @@ pub(crate) struct Outbound {
 impl Outbound {
     pub(crate) fn batch_log(&self) -> &BatchLog {
         &self.batch_log
+    }
+
+    pub(crate) fn appended(&self) -> u64 {
+        self.appended
     }
 
     pub(crate) fn atomic_writes(&self) -> &AtomicWrites {
@@ -129,44 +136,40 @@ impl Outbound {
     ) -> EncodedFrame {
         let mut draft = Draft::new(deltas);
         draft.states.marks = Marks::all(draft.states.deltas.count());
-        self.push(context, draft, Stamp::NEVER)
+        self.push(draft, context.end(Stamp::NEVER))
     }
 
     /// Appends a batch without states, and returns its frame.
     pub(crate) fn append_empty(&mut self, context: &BatchContext<'_>) -> EncodedFrame {
         let stamp = context.keyspace.stamp(context.now.wall_ms.get());
-        self.push(
-            context,
-            Draft::divided(Deltas::new(stamp), context.division, stamp),
-            Stamp::NEVER,
-        )
+        let draft = Draft::divided(Deltas::new(stamp), context.division, stamp);
+        self.push(draft, context.end(Stamp::NEVER))
     }
 
-    /// Appends a batch and returns its frame. Every write up to the stamp `upto` is in it or an
-    /// earlier one.
-    fn push(&mut self, context: &BatchContext<'_>, draft: Draft<'_>, upto: Stamp) -> EncodedFrame {
+    fn next_head(&self, deltas: &Deltas, BatchEnd { epoch, stamp, .. }: BatchEnd) -> BatchHead {
+        BatchHead { epoch, seq: self.batch_log.last() + 1, stamp, deltas: deltas.count() }
+    }
+
+    /// Appends a batch and returns its frame.
+    fn push(&mut self, draft: Draft, end: BatchEnd) -> EncodedFrame {
+        assert_rule!("R2", self.open.is_none(), "a batch overtakes the open one");
         let Draft { states: MarkedStates { deltas, marks }, baselines, atomic_keys, remote } =
             draft;
         self.atomic_keys.extend(atomic_keys);
-        let head = BatchHead {
-            epoch: context.me.epoch,
-            seq: self.batch_log.last() + 1,
-            // This stamp is drawn after the states were read, so no stamp in them is later.
-            stamp: context.keyspace.stamp(context.now.wall_ms.get()),
-            deltas: deltas.count(),
-        };
+        let head = self.next_head(&deltas, end);
         let frame = self.buffers.encode(KIND_BATCH, deltas, &head);
         if marks.shows_commands() {
             self.batch_log.note_marked();
         }
         let (marks, is_empty) = (marks.into_frame(head.seq), head.deltas == 0);
         let frames = BatchFrames { marks, batch: frame.clone(), is_empty };
-        let remote = remote.map(|(_, MarkedStates { deltas, marks })| {
+        let remote = remote.map(|MarkedStates { deltas, marks }| {
             let head = BatchHead { deltas: deltas.count(), ..head };
             let batch = EncodedFrame::new(KIND_BATCH, deltas.finish(&head));
             BatchFrames { marks: marks.into_frame(head.seq), batch, is_empty: head.deltas == 0 }
         });
-        self.batch_log.push(context.now.mono_ms, upto, (frames, remote), baselines);
+        self.batch_log.push(end.drained_ms, end.upto, (frames, remote), baselines);
+        self.appended += 1;
         frame
     }
 }

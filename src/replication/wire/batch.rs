@@ -72,6 +72,7 @@ impl ReceivedState<'_> {
 }
 
 /// Encodes the states of keys for a frame.
+#[derive(Debug)]
 pub struct Deltas {
     encoder: Encoder,
     count: u32,
@@ -135,6 +136,15 @@ impl Deltas {
     /// Returns the encoded length so far.
     pub fn bytes(&self) -> usize {
         self.encoder.len()
+    }
+
+    /// Returns the states that were encoded so far.
+    pub(crate) fn as_bytes(&self) -> &[u8] {
+        self.encoder.as_bytes()
+    }
+
+    pub(crate) fn capacity_bytes(&self) -> usize {
+        self.encoder.capacity_bytes()
     }
 
     /// Returns the payload of the frame: `head` and the states.

@@ -87,6 +87,8 @@ packets! { 'p;
     Synced(SyncedMessage) = [0xf6; 5],
     /// Says that the sender has not heard the receiver for a while.
     Unheard(()) = [0xf5; 5],
+    /// Asks the receiver to sync its log at once, because a client of the sender waits (WAITAOF).
+    DiskRequest(()) = [0xf4; 5],
 }
 
 impl<'p> Packet<'p> {
@@ -117,6 +119,7 @@ impl<'p> Packet<'p> {
             self,
             Packet::Marks(_)
                 | Packet::AckRequest(())
+                | Packet::DiskRequest(())
                 | Packet::Standing(_)
                 | Packet::Recorder(_)
                 | Packet::Quorum(_)
@@ -130,6 +133,7 @@ impl<'p> Packet<'p> {
             Packet::SlotMap(_) | Packet::Recorder(_) | Packet::Marks(_) | Packet::Quorum(_) => true,
             Packet::Appointment(())
             | Packet::Unheard(())
+            | Packet::DiskRequest(())
             | Packet::Notice(_)
             | Packet::AckRequest(())
             | Packet::Standing(_)

@@ -16,16 +16,15 @@ use tokio::io::ReadBuf;
 const UNREAD_MAX_BYTES: usize = 256 << 20;
 
 impl Connection<'_> {
-    /// Sends the replies of the last batch after the thread's other connections have executed their
-    /// input. So a burst of writes follows a burst of reads, and a client with many connections is
-    /// woken once, not once for each.
-    pub(super) async fn send_after_others(&mut self) -> Result<(), End> {
+    /// Holds the replies of the last batch back until the thread's other connections have executed
+    /// their input. So a burst of writes follows a burst of reads, a client with many connections is
+    /// woken once, and all share one copy to the redo file.
+    pub(super) async fn let_others_execute(&mut self) {
         let held = self.shared.io_buffers.borrow_mut().replies.hold_back();
         if let Some(held) = held {
             yield_to_ready_tasks().await;
             self.shared.io_buffers.borrow_mut().replies.put_back(held);
         }
-        self.send().await
     }
 
     /// Sends the replies of the last batch, or appends them to the unsent output.

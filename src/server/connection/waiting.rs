@@ -12,6 +12,7 @@ use headcount_config::AppendFsync;
 use headcount_node::clients::flag;
 use headcount_node::{Disk, Met, Unblock};
 use headcount_resp::ReplyWriter;
+use headcount_store::Keyspace;
 use std::future::{pending, poll_fn};
 use std::pin::pin;
 use std::sync::atomic::Ordering::Relaxed;
@@ -266,8 +267,8 @@ impl Connection<'_> {
     ///
     /// With `appendfsync always` these are all writes that the client made or can have seen; all
     /// that wait share one fsync. While the disk fails, only clients that have written wait, so
-    /// reads go on. With `everysec`, only clients that have written wait, and only if the disk lags
-    /// by seconds. What DUMP returns must be on disk in any case.
+    /// reads go on. With `everysec` and `no`, only the client's own writes count, and only have to
+    /// be in the kernel. With `everysec` it also waits if the disk lags by seconds. What DUMP returns must be on disk in any case.
     pub(super) async fn await_disk(&mut self) -> Result<(), End> {
         if self.session.drains.as_primary.get().is_some() {
             Box::pin(self.await_majority()).await?;
@@ -278,22 +279,23 @@ impl Connection<'_> {
             return Ok(());
         }
         let Drains { wrote, dumped, .. } = self.session.drains;
+        let keyspace = &self.shared.node.keyspace;
         let awaited = match self.shared.with_config(|config| config.appendfsync) {
             _ if disk.cluster.progress.logged() < dumped => {
                 DiskCondition::Logged(dumped.max(wrote))
             }
             AppendFsync::Always => {
-                let drain = disk.holds_back(&self.shared.node.keyspace, wrote);
-                let Some(drain) = drain else { return Ok(()) };
+                let Some(drain) = disk.holds_back(keyspace, wrote) else { return Ok(()) };
                 DiskCondition::Written(drain)
             }
             AppendFsync::EverySec if disk.is_lagging(wrote, Instant::now) => {
                 DiskCondition::CaughtUp
             }
-            AppendFsync::EverySec | AppendFsync::No => return Ok(()),
+            _ if disk.hand_over(keyspace, wrote) => return Ok(()),
+            AppendFsync::EverySec | AppendFsync::No => DiskCondition::HandedOver,
         };
         self.held = std::mem::take(&mut self.shared.io_buffers.borrow_mut().replies.bytes);
-        self.finish(flag::AWAITS_REPLY, awaited.wait(disk, wrote)).await?;
+        self.finish(flag::AWAITS_REPLY, awaited.wait(disk, keyspace, wrote)).await?;
         self.put_back_held();
         Ok(())
     }
@@ -347,17 +349,21 @@ enum DiskCondition {
     Logged(u64),
     /// The disk no longer lags.
     CaughtUp,
+    /// The kernel has the client's writes.
+    HandedOver,
 }
 
 impl DiskCondition {
-    async fn wait(self, disk: &Disk, wrote: u64) {
+    async fn wait(self, disk: &Disk, keyspace: &Keyspace, wrote: u64) {
         match self {
             DiskCondition::Written(drain) => disk.written(drain, wrote).await,
             DiskCondition::Logged(drain) => disk.logged(drain).await,
             DiskCondition::CaughtUp => {
                 disk.stats.delayed.fetch_add(1, Relaxed);
                 disk.caught_up(wrote).await;
+                disk.handed_over(keyspace, wrote).await;
             }
+            DiskCondition::HandedOver => disk.handed_over(keyspace, wrote).await,
         }
     }
 }

@@ -1,10 +1,10 @@
 //! Eviction when `maxmemory` is reached, approximated by sampling as in Redis.
 
-use crate::allocator::used_bytes;
 use crate::forms::{AccessTime, Entry, NEVER_EXPIRES};
 use crate::key::{KeyRef, is_hidden};
 use crate::locks::WaitPolicy;
 use crate::scope::{Keys, Mode};
+use crate::table::CountedMemory;
 use crate::table::{Candidate, Garbage, Keyspace, Pool, RemovalCounts, Shard};
 use headcount_base::Replica;
 use headcount_config::{Config, EventClasses, MaxmemoryPolicy, RecordingRules};
@@ -55,21 +55,23 @@ impl Evictor<'_> {
     /// `is_needed` means that the caller depends on the answer. Other callers, such as reads, may
     /// get the result of an earlier call in the same millisecond, because finding that nothing can
     /// be evicted means searching every shard.
-    ///
-    /// `uncounted_bytes` waits for the disk or for peers, so eviction cannot reduce it.
     pub fn make_room(
         self,
         config: &Config,
-        uncounted_bytes: u64,
+        measure: impl Fn() -> CountedMemory,
         now_ms: u64,
         is_needed: bool,
     ) -> Room {
         let samples = config.eviction.samples as usize;
         let policy = policy(config);
-        let limit_bytes = config.maxmemory_bytes.saturating_add(uncounted_bytes);
         for _ in 0..EVICTIONS_A_STEP {
-            if used_bytes() <= limit_bytes || self.keyspace.sweep.is_paused(now_ms) {
+            let CountedMemory { bytes, is_current } = measure();
+            if bytes <= config.maxmemory_bytes || self.keyspace.sweep.is_paused(now_ms) {
                 return Room::Enough;
+            }
+            if !is_current {
+                let is_exhausted = self.is_exhausted(config, bytes);
+                return if is_exhausted { Room::Exhausted } else { Room::Enough };
             }
             if self.keyspace.tokens().drop_surplus_reply(config, now_ms) {
                 continue;
@@ -88,9 +90,9 @@ impl Evictor<'_> {
 
     /// Whether memory use is above `maxmemory`, and the last attempt to evict a key has found none.
     /// In contrast to [`Evictor::make_room`], this takes no locks, and evicts nothing.
-    pub fn is_exhausted(self, config: &Config, uncounted_bytes: u64) -> bool {
+    pub fn is_exhausted(self, config: &Config, counted_bytes: u64) -> bool {
         config.maxmemory_bytes != 0
-            && used_bytes() > config.maxmemory_bytes.saturating_add(uncounted_bytes)
+            && counted_bytes > config.maxmemory_bytes
             && match policy(config) {
                 MaxmemoryPolicy::NoEviction => true,
                 policy => self.keyspace.eviction.has_failed(policy),

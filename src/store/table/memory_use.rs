@@ -10,6 +10,15 @@ pub struct MemoryUse {
     pub max_bytes: u64,
 }
 
+/// The memory that counts towards `maxmemory`. It leaves out what waits for the disk or for peers,
+/// which eviction cannot reduce.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CountedMemory {
+    pub bytes: u64,
+    /// False if the measurement is a moment old, so that an eviction would not lower it.
+    pub is_current: bool,
+}
+
 impl MemoryUse {
     pub fn free_bytes(self) -> u64 {
         self.max_bytes.saturating_sub(self.used_bytes)

@@ -63,7 +63,7 @@ pub(crate) use large_replies::{is_large_record, is_record_field};
 pub use listed_keys::{CHUNK_KEYS, ListedKey};
 pub use lookahead::Lookahead;
 pub(crate) use mark::Dirty;
-pub use memory_use::MemoryUse;
+pub use memory_use::{CountedMemory, MemoryUse};
 pub(crate) use once::{
     Count, Digest, Fact, PAGE_BYTES, Page, PageId, PagedCount, PagedToken, Part, Run, digest_of,
     user_id,

@@ -6,8 +6,8 @@ use crate::faulty_storage::{Faults, FaultyStorage};
 use crate::random::Random;
 use headcount_base::UnixMs;
 use headcount_log::{
-    AppendError, LogFiles, LogIdentity, LogSettings, LogWriter, RecordKind, Recovered,
-    SnapshotReader, find, remove_unfinished, replay,
+    AppendError, LogFiles, LogIdentity, LogSettings, LogWriter, RecordKind, Recovered, Redo,
+    RedoWriter, SnapshotReader, find, remove_unfinished, replay,
 };
 use headcount_replication::batch::EncodedStates;
 use headcount_replication::replay::merge;
@@ -22,12 +22,16 @@ pub struct Disk {
     pub process: usize,
     pub drain: u64,
     pub last_stamp: u64,
+    /// The content of the redo file.
+    pub redo: Vec<u8>,
 }
 
 /// What a starting process has read from its disk.
 pub struct Loaded {
     found: LogFiles,
     recovered: Recovered,
+    /// The records that the redo file had beyond the log.
+    redone: Vec<JournalRecord>,
     pub memory: Option<ReplicaState>,
 }
 
@@ -43,6 +47,11 @@ pub struct Log {
     /// only snapshots are restored.
     pub logged: VecDeque<Appended>,
     pub snapshot: Option<Snapshot>,
+    pub redo: Option<RedoWriter<Vec<u8>>>,
+    /// An earlier content of the redo file, which the kernel has written to the disk.
+    stale_redo: Vec<u8>,
+    /// Whether a write or sync has failed, after which the kernel may have dropped pages.
+    has_failed: bool,
     random: Random,
 }
 
@@ -57,19 +66,26 @@ pub struct Appended {
 
 impl Disk {
     pub fn new(seed: u64) -> Disk {
-        Disk { storage: FaultyStorage::new(seed), process: usize::MAX, drain: 0, last_stamp: 0 }
+        let storage = FaultyStorage::new(seed);
+        Disk { storage, process: usize::MAX, drain: 0, last_stamp: 0, redo: Vec::new() }
     }
 
     /// Copies the disk, without what a crash would lose.
     pub fn copy(&self) -> Disk {
-        Disk { storage: self.storage.copy(), ..*self }
+        Disk { storage: self.storage.copy(), redo: self.redo.clone(), ..*self }
     }
 
     /// Ends the access of a process to its disk. In most cases the machine crashes too, and
-    /// unsynced writes are lost.
-    pub fn end(&self, random: &mut Random) {
+    /// unsynced writes are lost. Returns whether it has.
+    pub fn end(&self, random: &mut Random) -> bool {
         self.storage.stop();
-        if random.chance(700) { self.storage.crash() } else { self.storage.restart() }
+        let crashes = random.chance(700);
+        if crashes {
+            self.storage.crash()
+        } else {
+            self.storage.restart()
+        }
+        crashes
     }
 
     /// Restores the keyspace from the snapshot and the log, as a starting server does.
@@ -102,7 +118,10 @@ impl Disk {
             read.expect("what was written");
         });
         let recovered = recovered.expect("nothing durable is damaged");
-        Loaded { found, recovered, memory: state.into_replica_state() }
+        let redo = Redo::parse(&self.redo, keyspace.me().node, recovered.last);
+        let redone =
+            state.apply_redo(keyspace, redo, UnixMs::new(now_ms)).expect("what was written");
+        Loaded { found, recovered, redone, memory: state.into_replica_state() }
     }
 }
 
@@ -121,8 +140,38 @@ impl Log {
         let (storage, seed) = (disk.storage.clone(), random.next());
         let writer = LogWriter::open(storage.clone(), settings, identity, seed, &loaded.recovered);
         let writer = writer.expect("what was just read");
-        let (rest, groups, logged) = (VecDeque::new(), VecDeque::new(), VecDeque::new());
-        Log { storage, writer, rest, groups, logged, snapshot: None, random }
+        Log {
+            storage,
+            writer,
+            rest: loaded.redone.iter().cloned().collect(),
+            groups: VecDeque::new(),
+            logged: VecDeque::new(),
+            snapshot: None,
+            redo: None,
+            stale_redo: Vec::new(),
+            has_failed: false,
+            random,
+        }
+    }
+
+    /// Begins a redo file, which may be too small for a single record. The log has everything.
+    pub fn begin_redo(&mut self, identity: LogIdentity) {
+        let memory = vec![0; self.random.pick(&[300, 3_000, 30_000])];
+        self.redo =
+            Some(RedoWriter::new(memory, identity, self.random.next(), self.writer.written()));
+    }
+
+    /// Lets the kernel write the redo file to the disk, now and then.
+    pub fn write_back(&mut self) {
+        if let Some(redo) = self.redo.as_ref().filter(|_| self.random.chance(300)) {
+            self.stale_redo = redo.memory().to_vec();
+        }
+    }
+
+    fn note_written(&mut self, is_written: bool) -> bool {
+        self.has_failed |= !is_written;
+        self.redo.iter_mut().for_each(|redo| redo.note_logged(self.writer.written()));
+        is_written
     }
 
     /// Whether any group is not durable yet.
@@ -137,14 +186,16 @@ impl Log {
 
     /// Appends a group of records. Once it is durable, so are all drains up to `drain`.
     pub fn take(&mut self, group: RecordGroup, drain: u64, last_stamp: u64) {
-        let RecordGroup { number, records } = group;
+        self.redo.iter_mut().for_each(|redo| group.close_in(redo));
+        let RecordGroup { number, records, .. } = group;
         self.rest.extend(records);
         self.groups.push_back(Appended { group: number, record: None, drain, last_stamp });
         self.append();
         if self.random.chance(300) {
             // Writes without a sync, as `appendfsync everysec` does. An error shows up at the next
             // commit.
-            let _ = self.writer.write();
+            let is_written = self.writer.write().is_ok();
+            self.note_written(is_written);
         }
     }
 
@@ -164,7 +215,11 @@ impl Log {
 
     /// Makes all groups durable that were taken from the engine. Returns false if some are not.
     pub fn commit(&mut self) -> bool {
-        while self.writer.commit().is_ok() {
+        loop {
+            let is_written = self.writer.commit().is_ok();
+            if !self.note_written(is_written) {
+                break;
+            }
             if self.has_all() {
                 return true;
             }
@@ -200,17 +255,25 @@ impl Log {
     }
 
     /// Ends the process in the middle of a commit, so that its engine does not learn what became
-    /// durable.
-    pub fn end(mut self, disk: &Disk) {
+    /// durable. Returns whether all that the process has handed to the kernel must have survived.
+    pub fn end(mut self, disk: &mut Disk) -> bool {
         let fuse = Some(1 + self.random.below(12));
         self.storage.set_faults(Faults { fuse, ..Faults::default() });
-        let _ = self.writer.commit();
+        // A kill makes no sync fail.
+        if self.redo.is_none() || self.random.chance(300) {
+            self.has_failed |= self.writer.commit().is_err();
+        }
         if let Some(snapshot) = self.snapshot.take_if(|snapshot| snapshot.is_whole()) {
             snapshot.finish(&self.storage);
         }
         self.storage.stop();
         let mut random = self.random.clone();
+        let (redo, has_failed) = (self.redo.take(), self.has_failed);
+        let stale_redo = std::mem::take(&mut self.stale_redo);
         drop(self);
-        disk.end(&mut random);
+        let crashes = disk.end(&mut random);
+        let Some(redo) = redo else { return false };
+        disk.redo = if crashes { stale_redo } else { redo.memory().to_vec() };
+        !crashes && !has_failed
     }
 }

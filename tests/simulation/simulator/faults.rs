@@ -133,8 +133,13 @@ impl World<'_> {
         let Some(process) = node.process.take() else { return Ok(()) };
         node.paused_until_ms = 0;
         let number = process.number;
-        match (&node.disk, process.log) {
-            (Some(disk), Some(log)) if keeps => log.end(disk),
+        match (&mut node.disk, process.log) {
+            (Some(disk), Some(log)) if keeps => {
+                let durable = if disk.process == number { disk.drain } else { 0 };
+                if log.end(disk) && process.acknowledged > durable {
+                    (disk.process, disk.drain) = (number, process.acknowledged);
+                }
+            }
             _ => node.disk = None,
         }
         // What the process had made durable of its own drains.

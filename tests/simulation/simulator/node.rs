@@ -65,6 +65,8 @@ pub struct Process {
     /// Whether all changes are logged. Otherwise states are recorded only while a snapshot is
     /// taken.
     pub keeps_log: bool,
+    /// The last drain with a write whose reply the server would have sent without a wait.
+    pub acknowledged: u64,
 }
 
 impl Node {
@@ -165,6 +167,7 @@ impl Node {
             wake_ms: now_ms,
             expired_ms: now_ms,
             last_stamp: self.disk.as_ref().map_or(0, |disk| disk.last_stamp),
+            acknowledged: 0,
             log: None,
             keeps_log,
         };
@@ -178,12 +181,12 @@ impl Node {
             }
         }
         self.process = Some(process);
-        self.write_first(now)
+        self.write_first(setting.has_redo, now)
     }
 
     /// Makes durable what the process has read, and who it is, before any peer hears of it. Returns
     /// false if the disk failed or the process ended.
-    fn write_first(&mut self, now: Now) -> bool {
+    fn write_first(&mut self, has_redo: bool, now: Now) -> bool {
         let Some(process) = &mut self.process else { return false };
         let Some(log) = &mut process.log else { return true };
         if !log.commit() {
@@ -193,9 +196,14 @@ impl Node {
         if !self.commit() {
             return false;
         }
+        let identity = LogIdentity { node: self.id(), incarnation: 0 };
         let Some(log) = self.process.as_mut().and_then(|process| process.log.as_mut()) else {
             return false;
         };
+        if let Some(disk) = self.disk.as_mut().filter(|_| has_redo) {
+            disk.redo.clear();
+            log.begin_redo(identity);
+        }
         // The process may have ended right after the commit.
         let goes_on = !log.storage.is_stopped();
         if goes_on {
@@ -246,6 +254,17 @@ impl Node {
 }
 
 impl Process {
+    /// Copies the writes so far to the redo file, as the server does before a reply.
+    pub fn hand_over(&mut self, now: Now) {
+        let Some(log) = self.log.as_mut().filter(|_| self.keeps_log) else { return };
+        let Some(redo) = &mut log.redo else { return };
+        let wrote = self.engine.handles().progress.ticket();
+        if self.engine.persistence().write_redo(&self.keyspace, redo, now) {
+            self.acknowledged = wrote;
+        }
+        log.write_back();
+    }
+
     /// Moves a group of records from the engine to the log, if there is one. To be called after a
     /// drain.
     pub fn take(&mut self, now: Now) {

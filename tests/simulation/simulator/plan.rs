@@ -43,6 +43,8 @@ pub struct Setting {
     pub snapshots_only: bool,
     /// Whether batches are sent only once they are durable, as with `appendfsync always`.
     pub syncs_before_sending: bool,
+    /// Whether a node with a log copies its writes to a redo file before it acknowledges them.
+    pub has_redo: bool,
     pub tick_ms: u64,
     /// Interval between two steps of a snapshot.
     pub snapshot_step_ms: u64,

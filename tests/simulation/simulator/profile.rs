@@ -209,6 +209,7 @@ impl Profile {
             buffer_bytes: random.pick(&[300, 4_000, 100_000]),
             durable: random.chance(self.durable_permille),
             snapshots_only: seed % 4 == 3,
+            has_redo: false,
             syncs_before_sending: seed % 4 != 3 && seed % 3 == 1,
             tick_ms: random.pick(&[20, 50, 100]),
             // With 500 ms a snapshot takes longer than it takes to collect tombstones.

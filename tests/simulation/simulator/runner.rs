@@ -12,14 +12,14 @@ use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 /// Default number of seeds, small enough for builds without optimisation.
-const SEEDS: u64 = 12;
+pub const SEEDS: u64 = 12;
 /// The seed with which simulations hash names.
 const HASH_SEED: u64 = 0x5EED;
 
 /// Runs a world to its end. An error describes a violated guarantee.
 pub type Check = fn(&mut World<'_>) -> Result<Outcome, String>;
 
-const FINISH: Check = |world| world.finish();
+pub const FINISH: Check = |world| world.finish();
 
 /// Runs a plan. An error describes a violated guarantee or a panic.
 pub fn run(plan: &Plan) -> Result<Outcome, String> {

@@ -45,6 +45,7 @@ impl Durability<'_> {
         let engine = self.engine;
         engine.identity.is_open() && !engine.is_announced()
             || engine.awaits_disk()
+            || engine.journal.as_ref().is_some_and(|it| it.awaited_drain > engine.stored_drain())
             || engine
                 .peers
                 .outgoing_ids()

@@ -33,8 +33,9 @@ impl ReplicationEngine {
 impl<'e> Inspection<'e> {
     /// The status of replication.
     pub fn status(&self, keyspace: &Keyspace, now: Now) -> Status {
+        let drained = self.engine.outbound.open_batch().map_or(0, |(head, _)| head.deltas);
         Status {
-            keys_waiting: keyspace.keys_dirty(),
+            keys_waiting: keyspace.keys_dirty() + u64::from(drained),
             tombstones_waiting: keyspace.collector().tombstones_waiting() as u64,
             ..self.status_without_keys(now)
         }

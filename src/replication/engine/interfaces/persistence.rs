@@ -6,7 +6,9 @@ use crate::engine::ReplicationEngine;
 use crate::engine::quorum::stamp_clock_ms;
 use crate::journal::{Announced, Claims, RecordGroup, ReplicaState};
 use headcount_base::UnixMs;
-use headcount_store::Keyspace;
+use headcount_log::RedoWriter;
+use headcount_store::{DrainExtent, Keyspace};
+use std::ops::DerefMut;
 
 /// Drives the journal through record groups and snapshots. The disk thread uses it.
 pub struct Persistence<'e> {
@@ -30,6 +32,7 @@ impl Persistence<'_> {
     /// Takes the records that have to be appended to the log; `None` if there are none.
     pub fn take_record_group(&mut self, keyspace: &Keyspace, now: Now) -> Option<RecordGroup> {
         let engine = &mut *self.engine;
+        engine.close_batch();
         let last = keyspace.last_stamp();
         engine.journal.as_mut()?.reserve(last, stamp_clock_ms(keyspace, now));
         let mut replica_state = engine.durability().replica_state();
@@ -53,8 +56,34 @@ impl Persistence<'_> {
         }
         engine.identity.note_confirmed(engine.outbound.batch_log().confirmed());
         replica_state.epochs = engine.identity.epochs().clone();
-        engine.progress.set_journal_bytes(0);
-        Some(journal.close_record_group(replica_state, claims))
+        let record_group = journal.close_record_group(replica_state, claims);
+        engine.report_buffers();
+        Some(record_group)
+    }
+
+    /// Drains all writes into the open batch, and copies that batch and the journal's records to
+    /// the redo file. Returns whether the writes now survive the end of the process. The caller
+    /// blocks scripts, and has passed each record group to [`RecordGroup::close_in`].
+    #[must_use]
+    pub fn write_redo<M: DerefMut<Target = [u8]>>(
+        &mut self,
+        keyspace: &Keyspace,
+        redo: &mut RedoWriter<M>,
+        now: Now,
+    ) -> bool {
+        let engine = &mut *self.engine;
+        if engine.durability().is_under_back_pressure() || !engine.durability().logs_all() {
+            return false;
+        }
+        let drain = engine.progress.begin();
+        engine.drain_to_open_batch(keyspace, DrainExtent::Whole, now);
+        let open = engine.outbound.open_batch();
+        let (node, id) = (engine.settings().node, engine.outbound.appended() + 1);
+        let is_kept = engine.journal.as_ref().is_some_and(|it| it.keep_in(redo, node, id, open));
+        if is_kept {
+            engine.progress.set_written(drain);
+        }
+        is_kept
     }
 
     /// Lets the next boot continue in the current epoch. Call this at a shutdown, when no client

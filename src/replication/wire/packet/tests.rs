@@ -293,6 +293,7 @@ fn pinned() -> Vec<(Packet<'static>, &'static str)> {
         (Packet::Marks(needing), "fefefefefe 00 0201ac02 01070209 020003 01070208"),
         (Packet::Marks(marks(3)), "fefefefefe 00 0201ac02 01070209 020003"),
         (Packet::AckRequest(()), "fcfcfcfcfc"),
+        (Packet::DiskRequest(()), "f4f4f4f4f4"),
         (Packet::Claims(vec![1, 0x302]), "ffffffffc1 0100000000000000 0203000000000000"),
     ];
     let answer = SyncedAnswer { call: 4, view: 5, are_moves_over: true, may: vector(9) };

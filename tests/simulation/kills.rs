@@ -1,0 +1,54 @@
+//! Nodes copy their writes to a redo file before they acknowledge them. A kill then loses none of
+//! these writes, and an outdated redo file after a crash of the machine does no harm.
+
+use crate::seeds::seeds;
+use crate::simulator::profile::Profile;
+use crate::simulator::profiles::{
+    ABSENCES, AWAY_AND_RESTARTED, DELIVERY, MOVES, PAIRS, RESTARTS, TYPES,
+};
+use crate::simulator::runner::{FINISH, SEEDS, explore_by};
+
+fn explore(test: &str, profile: Profile) {
+    let profile = Profile { durable_permille: 1_000, ..profile };
+    let plans = seeds(SEEDS).map(|seed| {
+        let mut plan = profile.plan(seed);
+        plan.setting.has_redo = !plan.setting.syncs_before_sending;
+        plan
+    });
+    explore_by(test, plans, FINISH);
+}
+
+#[test]
+fn a_kill_loses_no_acknowledged_write() {
+    explore("kills", RESTARTS);
+}
+
+#[test]
+fn writes_of_all_types_survive_kills() {
+    explore("kills of types", Profile { mix: TYPES.mix, ..RESTARTS });
+}
+
+#[test]
+fn retries_count_once_across_kills() {
+    explore("kills and retries", Profile { mix: DELIVERY.mix, ..RESTARTS });
+}
+
+#[test]
+fn open_batches_keep_commands_whole() {
+    explore("open batches of pairs", PAIRS);
+}
+
+#[test]
+fn open_batches_reach_the_groups_that_get_their_slots() {
+    explore("open batches and moves", MOVES);
+}
+
+#[test]
+fn a_removed_node_brings_what_its_redo_file_had() {
+    explore("kills and removals", AWAY_AND_RESTARTED);
+}
+
+#[test]
+fn open_batches_bring_back_nothing_that_was_collected() {
+    explore("open batches and absences", ABSENCES);
+}
