@@ -2,6 +2,7 @@
 //! meanwhile.
 
 mod lost_group;
+mod moment;
 
 use std::fs::File;
 use std::process::{Command, Output, Stdio};

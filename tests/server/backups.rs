@@ -1,6 +1,7 @@
 //! `headcount dump`, `headcount restore` and `headcount check` of a backup, on real servers.
 
 mod clock;
+mod moment;
 mod shared_folder;
 mod tokens;
 

@@ -1,13 +1,16 @@
-//! Commands by which backups read and restore what SCAN does not list: the tokens of ONCE, and
+//! Commands by which backups read one moment of a node, and restore the tokens of ONCE and
 //! linearizable keys. docs/design/backup.md says how they are used.
 
 mod linearizable;
+mod moment;
 mod tokens;
 
 use super::table::{Command, Flags, Reach, Route};
 use super::{Call, CommandError};
 
 pub(crate) const ROWS: &[Command] = &[
+    moment::BEGIN,
+    moment::NEXT,
     linearizable::DUMP,
     linearizable::RESTORE,
     linearizable::RESTORED,

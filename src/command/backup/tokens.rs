@@ -14,7 +14,7 @@ pub(super) const DUMP: Command = Command {
     name: "tokens.dump",
     arity: 2,
     flags: READS,
-    summary: "Encodes the tokens of ONCE for a backup, in pages. `headcount dump` sends it.",
+    summary: "Encodes the tokens of ONCE that this node has, in pages.",
     complexity: "O(N) for all pages of N tokens",
     syntax: "cursor",
     tips: &["nondeterministic_output"],

@@ -49,6 +49,11 @@ pub enum PayloadError {
 impl Payload {
     /// Encodes the payload.
     pub fn encode(&self) -> Vec<u8> {
+        self.encode_with(&self.state)
+    }
+
+    /// Encodes a payload of another state that has the same time and origin.
+    pub fn encode_with(&self, state: &Key) -> Vec<u8> {
         let mut encoder = Encoder::new(Stamp::at(self.read_ms));
         for batch_logs in [&self.origin.holds, &self.origin.may] {
             encoder.varint(batch_logs.iter().count() as u64);
@@ -62,7 +67,7 @@ impl Payload {
             encoder.varint(u64::from(node.get()));
             encoder.varint(*incarnation);
         }
-        encoder.key(&self.state);
+        encoder.key(state);
         let mut bytes = [&MAGIC[..], &[VERSION]].concat();
         bytes.extend(encoder.finish());
         let checksum = crc32c::crc32c(&bytes);

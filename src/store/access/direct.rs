@@ -213,7 +213,8 @@ impl DirectKey<'_> {
     /// INCRBY: adds `by` to an existing counter and returns the new value.
     pub fn add(&self, by: i64) -> Result<i64, AccessError> {
         let (keyspace, key) = (self.context.keyspace, self.key);
-        let entry = self.found().ok_or(AccessError::NeedsExclusive)?;
+        let entry = self.found().filter(|_| !self.shard().needs_copy(key));
+        let entry = entry.ok_or(AccessError::NeedsExclusive)?;
         let atomic_counter =
             entry.atomic_counter(self.context.access.now_ms).ok_or(AccessError::NeedsExclusive)?;
         self.note_use(entry);

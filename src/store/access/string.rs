@@ -163,7 +163,7 @@ impl Keys<'_> {
             let entry = self.entry_touched(key)?.ok_or(AccessError::NeedsExclusive)?;
             let atomic_counter =
                 entry.atomic_counter(self.now_ms).ok_or(AccessError::NeedsExclusive)?;
-            self.mark_shared(key, entry);
+            self.mark_shared(key, entry)?;
             let sum = atomic_counter.add(by)?;
             self.notify_watchers(key);
             return Ok(sum);

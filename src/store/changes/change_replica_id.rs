@@ -108,7 +108,7 @@ impl<'k> Converter<'k> {
     ///
     /// No script may run meanwhile, because it locks shards in any order and could deadlock with
     /// this.
-    fn hold_all(self, now_ms: u64) -> (Keys<'k>, MutexGuard<'k, ()>) {
+    pub(super) fn hold_all(self, now_ms: u64) -> (Keys<'k>, MutexGuard<'k, ()>) {
         loop {
             let mut scope = Keys::new(self.keyspace, Guards::none(), None, now_ms);
             scope.lock_shards(self.keyspace.locks_in_use());

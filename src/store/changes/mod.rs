@@ -2,6 +2,7 @@
 //! and `load` bring in those of peers and of the log, and `collect` drops the tombstones that
 //! nobody needs any more. `parts` has the accessors of all jobs but draining and merging.
 
+mod backup_reader;
 mod cancelling;
 mod change_replica_id;
 mod collect;
@@ -24,6 +25,7 @@ mod restored_tokens;
 mod saving;
 mod states;
 
+pub use backup_reader::{BackupReader, NoMoment};
 pub use change_replica_id::{Converter, Undrained};
 pub use collect::{CollectionStep, ConfirmedGarbage, ExpiredKey, TombstoneCollector};
 pub use contests::Contests;

@@ -5,6 +5,7 @@ use super::expiry_tree::ExpiryTree;
 use super::fingerprints::Fingerprints;
 use super::loan::Loan;
 use super::mark::{Dirty, DirtyList};
+use super::moments::UnreadEntries;
 use super::pending_sums::PendingSums;
 use super::prefetch::{AT_ONCE, OF_EACH, load_entries};
 use super::removals::Removal;
@@ -32,6 +33,9 @@ pub(crate) struct Shard {
     /// Clients that watch keys of this shard or are blocked on them; see
     /// `watchers::watch`.
     pub(crate) watched: Option<Box<WatchTable>>,
+    /// The entries that backups have yet to read. Each method that hands out an entry to be changed
+    /// copies such an entry first; see `moments`.
+    pub(super) unread: Option<Box<UnreadEntries>>,
     pub(crate) stable_deadlines: StableDeadlines,
     visible: usize,
     with_deadline: usize,
@@ -82,7 +86,7 @@ impl Shard {
     }
 
     pub(crate) fn find_mut(&mut self, hash: u64, name: &[u8]) -> Option<&mut Entry> {
-        self.table.find_mut(hash, name)
+        self.find_to_change(hash, name).map(|(entry, _)| entry)
     }
 
     /// Finds an entry that is about to be changed, and returns it with the shard's dirty list.
@@ -91,12 +95,15 @@ impl Shard {
         hash: u64,
         name: &[u8],
     ) -> Option<(&mut Entry, &DirtyList)> {
-        Some((self.table.find_mut(hash, name)?, &self.dirty))
+        self.at_to_change(self.position(hash, name)?)
     }
 
     /// The entry at a position, which is about to be changed, and the shard's dirty list.
     #[inline]
     pub(crate) fn at_to_change(&mut self, position: usize) -> Option<(&mut Entry, &DirtyList)> {
+        if self.unread.is_some() {
+            self.copy_unread(position);
+        }
         Some((self.table.at_mut(position)?, &self.dirty))
     }
 
@@ -123,8 +130,9 @@ impl Shard {
     }
 
     /// The entry at a position, to be changed.
+    #[inline]
     pub(crate) fn at_mut(&mut self, position: usize) -> Option<&mut Entry> {
-        self.table.at_mut(position)
+        self.at_to_change(position).map(|(entry, _)| entry)
     }
 
     /// The list of entries changed since the last drain.
@@ -218,6 +226,9 @@ impl Shard {
 
     pub(crate) fn remove(&mut self, hash: u64, name: &[u8]) -> Option<Entry> {
         let position = self.position(hash, name)?;
+        if self.unread.is_some() {
+            self.copy_unread_to_remove(position);
+        }
         let entry = self.table.take(hash, position)?;
         self.fingerprints.remove(position, self.table.len());
         let account = EntrySummary::of(&entry);
@@ -265,6 +276,7 @@ impl Shard {
     }
 
     pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = &mut Entry> {
+        self.copy_all_unread();
         self.table.iter_mut()
     }
 
@@ -286,6 +298,7 @@ impl Shard {
 
     /// Takes all entries out of the shard. Watchers stay, and are notified.
     pub(crate) fn take_all(&mut self) -> Shard {
+        self.copy_all_unread();
         self.notify_all_watchers();
         let watched = self.watched.take();
         std::mem::replace(self, Shard { watched, ..Shard::default() })

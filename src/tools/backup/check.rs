@@ -14,11 +14,12 @@ use headcount_replication::Payload;
 /// Reads a whole backup, verifies every key and returns a description.
 ///
 /// # Errors
-/// Fails if the backup is damaged or cannot be read.
+/// Fails if the backup is damaged, incomplete or cannot be read.
 pub fn check(path: &Path) -> Result<String, BackupError> {
     let input = BackupInput::open(Some(path))?;
     let mut reader = BackupReader::open(&input.name, io::BufReader::new(&input.file))?;
     let (mut contents, mut remarks) = (Contents::default(), String::new());
+    let mut gap = None;
     let totals = reader.each(|key, _| {
         let (section, name) = (Section::of(key), || shown(key.name));
         contents.count(key);
@@ -31,13 +32,17 @@ pub fn check(path: &Path) -> Result<String, BackupError> {
             Section::Linearizable => decode_saved(key.payload)
                 .err()
                 .map(|it| format!("  the linearizable key {}: {}", name(), it.0)),
-            Section::Gaps => Some(Gap::of(key).to_string()),
+            Section::Libraries => unreadable().map(|it| format!("  the library {}: {it}", name())),
+            Section::Gaps => {
+                gap = Some(Gap::of(key));
+                None
+            }
         };
         remarks.extend(remark.map(|line| line + "\n"));
         Ok::<(), BackupError>(())
     })?;
     let header = reader.header();
-    Ok(format!(
+    let description = format!(
         "{}: {} bytes: a backup of {} keys in {} blocks, begun at {} ms on node {:08x}\n{}\n{}{remarks}",
         input.name,
         reader.offset(),
@@ -47,5 +52,9 @@ pub fn check(path: &Path) -> Result<String, BackupError> {
         header.identity.node,
         describe_origin(&header),
         contents.besides_keys()
-    ))
+    );
+    match gap {
+        Some(gap) => Err(BackupError::Described { description, gap }),
+        None => Ok(description),
+    }
 }

@@ -4,6 +4,7 @@ use std::io;
 
 use thiserror::Error;
 
+use super::section::Gap;
 use crate::remote::{RemoteError, keys};
 use headcount_log::ArchiveError;
 
@@ -39,11 +40,21 @@ pub enum BackupError {
     #[error("{0} is too large for a backup")]
     TooLarge(String),
     /// The backup has everything else.
+    #[error("{0}")]
+    Incomplete(Gap),
+    /// `headcount check` has found an incomplete backup, and says what else it has.
+    #[error("{description}{gap}")]
+    Described { description: String, gap: Gap },
     #[error(
-        "The backup lacks linearizable keys, because no majority of their voters has answered. Start those that are down, \
-         and write another backup"
+        "The server runs an earlier release, which cannot show its data at one moment. Use `headcount dump` of that \
+         release, or upgrade the server"
     )]
-    VotersAway,
+    EarlierRelease,
+    #[error(
+        "The backup would lack the keys of some slots. Either slots have moved meanwhile, or the user may not run INFO and \
+         CLUSTER SLOTS, which name the other groups"
+    )]
+    SlotsMissing,
     /// The server refused a key for a reason that applies to all further keys as well.
     #[error("{key} was refused, and nothing after it was restored: {reason}")]
     Stopped { key: String, reason: String },

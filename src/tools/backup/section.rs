@@ -9,6 +9,8 @@ use std::fmt;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Section {
     Keys,
+    /// A function library, as a string with its source code.
+    Libraries = 65_534,
     /// A key in which ONCE keeps tokens.
     Tokens = 65_535,
     Linearizable = 65_536,
@@ -18,14 +20,14 @@ pub(crate) enum Section {
 
 impl Section {
     pub(crate) fn of(entry: BackupKey<'_>) -> Section {
-        let others = [Section::Tokens, Section::Linearizable, Section::Gaps];
+        let others = [Section::Libraries, Section::Tokens, Section::Linearizable, Section::Gaps];
         others.into_iter().find(|it| *it as u64 == entry.db).unwrap_or(Section::Keys)
     }
 }
 
 /// Something that could not be read when a backup was written.
 #[derive(Clone, Debug)]
-pub(crate) struct Gap {
+pub struct Gap {
     pub(crate) what: String,
     pub(crate) reason: String,
 }
@@ -44,7 +46,11 @@ impl Gap {
 
 impl fmt::Display for Gap {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(out, "The backup lacks {}, if there are any: {}", self.what, self.reason)
+        write!(
+            out,
+            "The backup is incomplete. It lacks {}, if there are any: {}",
+            self.what, self.reason
+        )
     }
 }
 
@@ -52,6 +58,7 @@ impl fmt::Display for Gap {
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Contents {
     pub(crate) keys: u64,
+    pub(crate) libraries: u64,
     pub(crate) token_records: u64,
     pub(crate) linearizable: u64,
 }
@@ -60,17 +67,21 @@ impl Contents {
     pub(crate) fn count(&mut self, entry: BackupKey<'_>) {
         match Section::of(entry) {
             Section::Keys => self.keys += 1,
+            Section::Libraries => self.libraries += 1,
             Section::Tokens => self.token_records += u64::from(has_tokens(entry.name)),
             Section::Linearizable => self.linearizable += 1,
             Section::Gaps => {}
         }
     }
 
-    /// Returns a line for the linearizable keys and one for the tokens, if there are any.
+    /// Returns a line each for the linearizable keys, libraries and tokens, if there are any.
     pub(crate) fn besides_keys(&self) -> String {
         let mut lines = String::new();
         if self.linearizable > 0 {
             lines += &format!("Linearizable: {}\n", keys(self.linearizable));
+        }
+        if self.libraries > 0 {
+            lines += &format!("Function libraries: {}\n", grouped(self.libraries));
         }
         if self.token_records > 0 {
             lines += &format!("Records with tokens of ONCE: {}\n", grouped(self.token_records));

@@ -1,41 +1,43 @@
 //! Writes the sections of a backup, and counts what it has and lacks.
 
-use crate::backup::{BackupError, BackupKey, BackupWriter, Contents, Gap, Section};
-use crate::remote::{self, CommandRunner, ask, bulk_strings};
+use crate::backup::{BackupError, BackupKey, BackupScope, BackupWriter, Contents, Gap, Section};
+use crate::remote::{self, CommandRunner, ask, bulk_strings, call};
+use headcount_base::KEY_SLOTS;
 use headcount_client::Reply;
+use headcount_log::{FileHeader, LogIdentity};
+use headcount_node::clock::unix_ms;
 use headcount_resp::{ErrorCode, KnownError};
-use std::collections::HashSet;
 use std::io::Write;
-use xxhash_rust::xxh3::{xxh3_64, xxh3_128_with_seed};
+use std::time::{Duration, Instant};
 
 const NO_CURSOR: &[u8] = b"0";
-const TOKENS: &str = "tokens of ONCE";
-const LINEARIZABLE: &str = "linearizable keys";
-const EARLIER_RELEASE: &str = "the server runs an earlier release";
+/// How long a node may take to reach a moment at which it has whole transactions.
+const MOMENT_TIMEOUT: Duration = Duration::from_secs(15);
+const MOMENT_PAUSE: Duration = Duration::from_millis(20);
 
 /// What a backup has and lacks.
 #[derive(Default)]
-pub(crate) struct Dumped {
-    pub(crate) contents: Contents,
-    pub(crate) bytes: u64,
-    pub(crate) gaps: Vec<Gap>,
-    /// Whether linearizable keys are missing because too few voters have answered.
-    pub(crate) lacks_voters: bool,
+pub(super) struct Dumped {
+    pub(super) contents: Contents,
+    pub(super) bytes: u64,
+    /// Why linearizable keys are missing. All else is complete, or the backup has no footer.
+    pub(super) gap: Option<Gap>,
 }
 
 pub(super) struct BackupOutput<W: Write> {
     writer: BackupWriter<W>,
-    pub(super) dumped: Dumped,
-    /// A hash of each record of tokens that was written, so that only a changed one is repeated.
-    token_records: HashSet<u128>,
+    dumped: Dumped,
 }
 
 impl<W: Write> BackupOutput<W> {
-    pub(super) fn new(writer: BackupWriter<W>) -> BackupOutput<W> {
-        BackupOutput { writer, dumped: Dumped::default(), token_records: HashSet::new() }
+    /// Writes the header. `node` is the id of the server that the backup is read from.
+    pub(super) fn begin(out: W, node: u32, scope: &BackupScope) -> Result<Self, BackupError> {
+        let identity = LogIdentity { node, incarnation: scope.encode() };
+        let header = FileHeader { identity, number: unix_ms(), salt: rand::random() };
+        Ok(BackupOutput { writer: BackupWriter::begin(out, &header)?, dumped: Dumped::default() })
     }
 
-    pub(super) fn add(&mut self, entry: BackupKey<'_>) -> Result<(), BackupError> {
+    fn add(&mut self, entry: BackupKey<'_>) -> Result<(), BackupError> {
         self.writer.add(entry)?;
         self.dumped.contents.count(entry);
         self.dumped.bytes = self.writer.bytes();
@@ -47,15 +49,29 @@ impl<W: Write> BackupOutput<W> {
         Ok(self.dumped)
     }
 
-    /// Adds the tokens of a node, except for those that the backup already has.
-    pub(super) fn add_tokens(&mut self, runner: &mut dyn CommandRunner) -> Result<(), BackupError> {
-        let refusal = read_pages(runner, b"TOKENS.DUMP", |name, payload| {
-            match self.token_records.insert(xxh3_128_with_seed(payload, xxh3_64(name))) {
-                true => self.add(BackupKey { db: Section::Tokens as u64, name, payload }),
-                false => Ok(()),
+    /// Adds the libraries, tokens and keys that a node has at one moment, and returns the slots that
+    /// its group had then. `progress` is called after each page.
+    pub(super) fn add_moment(
+        &mut self,
+        runner: &mut dyn CommandRunner,
+        mut progress: impl FnMut(&Dumped),
+    ) -> Result<Vec<i64>, BackupError> {
+        let slots = begin_moment(runner)?;
+        loop {
+            let page = match call(runner, &[b"BACKUP.NEXT"])? {
+                Reply::Array(page) => page,
+                Reply::Null => return Ok(slots),
+                other => return Err(remote::unexpected(&other).into()),
+            };
+            for key in page.chunks(3) {
+                let [Reply::Integer(db @ 0..), Reply::Bulk(name), Reply::Bulk(payload)] = key
+                else {
+                    return Err(remote::unexpected(&Reply::Array(key.to_vec())).into());
+                };
+                self.add(BackupKey { db: db.unsigned_abs(), name, payload })?;
             }
-        })?;
-        refusal.map_or(Ok(()), |refusal| self.add_gap(TOKENS, refusal))
+            progress(&self.dumped);
+        }
     }
 
     pub(super) fn add_linearizable(
@@ -64,55 +80,76 @@ impl<W: Write> BackupOutput<W> {
     ) -> Result<(), BackupError> {
         let db = Section::Linearizable as u64;
         let add = |name: &[u8], payload: &[u8]| self.add(BackupKey { db, name, payload });
-        match read_pages(runner, b"LINEARIZABLE.DUMP", add)? {
-            Some(refusal) if !KnownError::NoLinearizableKeys.matches(&refusal) => {
-                self.add_gap(LINEARIZABLE, refusal)
-            }
-            _ => Ok(()),
-        }
-    }
-
-    /// Records that a server refuses a part of the backup. Fails if it would refuse the keys too.
-    fn add_gap(&mut self, what: &str, refusal: Vec<u8>) -> Result<(), BackupError> {
-        let is_released = KnownError::UnknownCommand.matches(&refusal);
-        let lacks_voters = ErrorCode::NoQuorum.matches(&refusal);
-        let is_partial = ErrorCode::NoPermission.matches(&refusal)
-            || KnownError::EarlierRelease.matches(&refusal);
-        if !(is_released || lacks_voters || is_partial) {
-            return Err(remote::unexpected(&Reply::Error(refusal)).into());
-        }
-        if self.dumped.gaps.iter().any(|gap| gap.what == what) {
-            return Ok(());
-        }
-        let reason =
-            if is_released { EARLIER_RELEASE.into() } else { String::from_utf8_lossy(&refusal) };
-        let gap = Gap { what: what.to_owned(), reason: reason.into_owned() };
-        // The backup of an earlier release gets no entry that this release could not restore.
-        if !is_released {
+        let refusal = read_linearizable(runner, add)?;
+        if let Some(gap) = refusal.map_or(Ok(None), gap_of)? {
             self.add(gap.to_entry())?;
+            self.dumped.gap = Some(gap);
         }
-        self.dumped.lacks_voters |= lacks_voters;
-        self.dumped.gaps.push(gap);
         Ok(())
     }
 }
 
-/// Whether linearizable keys cannot be listed now, because too few voters answer.
-pub(super) fn are_voters_away(runner: &mut dyn CommandRunner) -> Result<bool, BackupError> {
-    let reply = ask(runner, &[b"LINEARIZABLE.DUMP", NO_CURSOR])?;
-    Ok(matches!(reply, Reply::Error(text) if ErrorCode::NoQuorum.matches(&text)))
+/// Begins a backup on a node, and returns the slots of its group.
+fn begin_moment(runner: &mut dyn CommandRunner) -> Result<Vec<i64>, BackupError> {
+    let begun = Instant::now();
+    let ends = loop {
+        match ask(runner, &[b"BACKUP.BEGIN"])? {
+            Reply::Array(ends) => break ends,
+            Reply::Error(text)
+                if ErrorCode::TryAgain.matches(&text) && begun.elapsed() < MOMENT_TIMEOUT =>
+            {
+                std::thread::sleep(MOMENT_PAUSE);
+            }
+            other => return Err(failure(&other)),
+        }
+    };
+    let ranges = ends.chunks(2).filter_map(|range| match range {
+        [Reply::Integer(first), Reply::Integer(last)] => Some(*first..=*last),
+        _ => None,
+    });
+    Ok(ranges.flatten().take(KEY_SLOTS).collect())
 }
 
-/// Passes the names and payloads of all pages to `take`. Returns the error reply that has ended
-/// the listing, if any.
-fn read_pages(
+fn failure(reply: &Reply) -> BackupError {
+    match reply {
+        Reply::Error(text) if KnownError::UnknownCommand.matches(text) => {
+            BackupError::EarlierRelease
+        }
+        other => remote::unexpected(other).into(),
+    }
+}
+
+/// Returns what a backup lacks after this refusal of LINEARIZABLE.DUMP. Fails unless the other keys
+/// are worth saving without these, because the voters may not come back.
+fn gap_of(refusal: Vec<u8>) -> Result<Option<Gap>, BackupError> {
+    let reason = match KnownError::of(&refusal) {
+        Some(KnownError::NoLinearizableKeys) => return Ok(None),
+        Some(KnownError::EarlierRelease) => String::from_utf8_lossy(&refusal).into_owned(),
+        _ if ErrorCode::NoQuorum.matches(&refusal) => {
+            "no majority of their voters has answered. Start those that are down".to_owned()
+        }
+        _ => return Err(failure(&Reply::Error(refusal))),
+    };
+    Ok(Some(Gap { what: "linearizable keys".to_owned(), reason }))
+}
+
+/// Returns why linearizable keys cannot be listed now, if that is so.
+pub(super) fn present_gap(runner: &mut dyn CommandRunner) -> Result<Option<Gap>, BackupError> {
+    match ask(runner, &[b"LINEARIZABLE.DUMP", NO_CURSOR])? {
+        Reply::Error(refusal) => gap_of(refusal),
+        _ => Ok(None),
+    }
+}
+
+/// Passes the names and payloads of all linearizable keys to `take`. Returns the error reply that
+/// has ended the listing, if any.
+fn read_linearizable(
     runner: &mut dyn CommandRunner,
-    command: &[u8],
     mut take: impl FnMut(&[u8], &[u8]) -> Result<(), BackupError>,
 ) -> Result<Option<Vec<u8>>, BackupError> {
     let mut cursor = NO_CURSOR.to_vec();
     loop {
-        let mut reply = ask(runner, &[command, &cursor])?;
+        let mut reply = ask(runner, &[b"LINEARIZABLE.DUMP", &cursor])?;
         let page = match &mut reply {
             Reply::Error(text) => return Ok(Some(std::mem::take(text))),
             Reply::Array(parts) => &mut parts[..],

@@ -6,14 +6,13 @@
 //! without keys writes no backups: they would displace those of the data.
 //!
 //! A backup that is being written has another name, and gets its own when it is complete and on
-//! disk. While too few voters of linearizable keys answer, backups count as failed. One with all
+//! disk. While linearizable keys cannot be read, backups count as failed. One with all
 //! other keys is still written in each interval, under a name with which it displaces no other.
 
-use super::output::are_voters_away;
+use super::output::{BackupOutput, present_gap};
 use super::series::{INCOMPLETE, PARTIAL, Series};
-use super::write_backup;
 use crate::backup::{BackupError, BackupScope};
-use crate::remote::{self, AllKeys, RemoteError};
+use crate::remote::{self, RemoteError};
 use crate::transfer::write_atomically;
 use headcount_command::LocalClient;
 use headcount_config::Backups;
@@ -117,19 +116,19 @@ fn back_up(
     incomplete_s: &mut Range<u64>,
 ) -> bool {
     series.remove_partial();
-    let written = are_voters_away(&mut LocalClient::running(node.clone())).and_then(|are_away| {
-        if !are_away {
+    let written = present_gap(&mut LocalClient::running(node.clone())).and_then(|gap| {
+        let Some(gap) = gap else {
             let path = write(node, &backups.dir, series, false)?;
             series.remove_old(node, &path, backups.keep as usize).map_err(BackupError::Write)?;
             return Ok(path);
-        }
+        };
         let now_s = unix_ms() / 1000;
         if !incomplete_s.contains(&now_s) {
             let path = write(node, &backups.dir, series, true)?;
             tracing::warn!("Backup without linearizable keys written to {}", path.display());
             *incomplete_s = now_s..now_s + u64::from(backups.interval_s);
         }
-        Err(BackupError::VotersAway)
+        Err(BackupError::Incomplete(gap))
     });
     match &written {
         Ok(path) => {
@@ -154,10 +153,12 @@ fn write(
     let path = series.next_path(&group, id);
     let path = if is_incomplete { path.with_extension(INCOMPLETE) } else { path };
     write_atomically(&path.with_extension(PARTIAL), &path, BackupError::Write, |out| {
-        let mut all = AllKeys::of(LocalClient::running(node.clone()));
-        let dumped = write_backup(&mut all, id, &BackupScope::Group(group), out, |_, _| {})?;
-        dumped.gaps.iter().for_each(|gap| tracing::warn!("{gap}"));
-        if dumped.lacks_voters && !is_incomplete { Err(BackupError::VotersAway) } else { Ok(()) }
+        let mut client = LocalClient::running(node.clone());
+        let mut output = BackupOutput::begin(out, id, &BackupScope::Group(group))?;
+        output.add_linearizable(&mut client)?;
+        output.add_moment(&mut client, |_| {})?;
+        let gap = output.finish()?.gap.filter(|_| !is_incomplete);
+        gap.map_or(Ok(()), |gap| Err(BackupError::Incomplete(gap)))
     })?;
     File::open(folder).and_then(|folder| folder.sync_all()).map_err(BackupError::Write)?;
     series.remove_incomplete(&path);

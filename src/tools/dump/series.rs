@@ -21,7 +21,7 @@ const BEGIN: &str = "headcount-0000-00-00T00-00-00Z";
 const COMPLETE: &str = "hcb";
 /// The extension of a backup that is being written.
 pub(super) const PARTIAL: &str = "part";
-/// The extension of a backup that lacks linearizable keys because too few voters have answered.
+/// The extension of a backup that lacks linearizable keys.
 pub(super) const INCOMPLETE: &str = "incomplete";
 
 pub(super) struct Series {

@@ -15,8 +15,6 @@ pub(crate) struct AllKeys {
     extent: ListingScope,
     /// The groups whose keys have yet to be listed, each with the address of a node.
     groups: Vec<(Login, SlotSet)>,
-    /// The nodes of groups whose keys have been listed, or are being listed.
-    visited: Vec<Login>,
     /// The group whose keys are being listed.
     group: Option<(Box<dyn CommandRunner>, SlotSet)>,
     pages: Option<Pages>,
@@ -36,14 +34,7 @@ impl AllKeys {
     /// Lists the keys of one server, whether or not other node groups have more.
     pub(crate) fn of(runner: impl CommandRunner + 'static) -> AllKeys {
         let (extent, groups) = (ListingScope::Server, Vec::new());
-        AllKeys {
-            first: Box::new(runner),
-            extent,
-            groups,
-            visited: Vec::new(),
-            group: None,
-            pages: None,
-        }
+        AllKeys { first: Box::new(runner), extent, groups, group: None, pages: None }
     }
 
     /// Lists the keys of the cluster to which a server belongs. All groups have to accept the
@@ -55,23 +46,14 @@ impl AllKeys {
         }
         let primaries = primaries(&mut *all.first)?;
         all.extent = ListingScope::Groups(primaries.values().cloned().collect());
-        for ((host, port), slots) in primaries {
-            all.groups.push((
-                Login { target: ServerAddress::Tcp { host, port }, ..login.clone() },
-                slots,
-            ));
-        }
+        all.groups =
+            primaries.into_iter().map(|(at, slots)| (login_at(login, at), slots)).collect();
         Ok(all)
     }
 
     /// The connection to the server that the user has named.
     pub(crate) fn runner(&mut self) -> &mut dyn CommandRunner {
         &mut *self.first
-    }
-
-    /// The node of each group from which keys were listed; none if the first server has all keys.
-    pub(crate) fn visited(&self) -> &[Login] {
-        &self.visited
     }
 
     /// Returns the next page, and a connection on which its keys can be read and its database is
@@ -96,7 +78,6 @@ impl AllKeys {
             {
                 let client = connect(&login).map_err(|error| RemoteError::OfGroup(error.into()))?;
                 self.group = Some((Box::new(client), slots));
-                self.visited.push(login);
             }
             let runner = self.group.as_mut().map_or(&mut self.first, |(runner, _)| runner);
             let pages = match &mut self.pages {
@@ -125,6 +106,19 @@ impl AllKeys {
         };
         if is_unmoved { Ok(()) } else { Err(RemoteError::KeysMoved) }
     }
+}
+
+/// Returns the login for a node of each group that has slots. Fails if a group has no node that
+/// answers.
+pub(crate) fn group_logins(
+    runner: &mut dyn CommandRunner,
+    login: &Login,
+) -> Result<Vec<Login>, RemoteError> {
+    Ok(primaries(runner)?.into_keys().map(|address| login_at(login, address)).collect())
+}
+
+fn login_at(login: &Login, (host, port): (String, u16)) -> Login {
+    Login { target: ServerAddress::Tcp { host, port }, ..login.clone() }
 }
 
 /// Whether a server has all keys, because it is in no cluster or its group has all slots.

@@ -10,7 +10,7 @@ mod pipeline;
 mod progress;
 mod scan;
 
-pub(crate) use all_keys::{AllKeys, has_all_keys};
+pub(crate) use all_keys::{AllKeys, group_logins, has_all_keys};
 pub(crate) use command_runner::{CommandRunner, ask, call, config_value, info};
 pub use connect::ping;
 pub(crate) use connect::{connect, connect_for_info, connect_redis};

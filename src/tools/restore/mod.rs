@@ -1,6 +1,7 @@
 //! `headcount restore`: writes the keys of a backup to a running server.
 
 mod groups;
+mod libraries;
 mod linearizable;
 mod summary;
 mod tokens;
@@ -29,7 +30,7 @@ use summary::{DELETED, RestoreSummary};
 const RETRY_TIMEOUT: Duration = Duration::from_secs(15);
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
 
-/// Records of tokens and linearizable keys are sent once there are this many, or this many bytes.
+/// Entries other than ordinary keys are sent once there are this many, or this many bytes.
 const WAITING_ENTRIES: usize = 256;
 const WAITING_BYTES: usize = 256 << 10;
 
@@ -50,7 +51,7 @@ const CANNOT_MERGE: &str = "the server has no log and no peers, so it cannot mer
 ///
 /// # Errors
 /// Fails if the file or the server ended the restore, if the server refused some keys, or if the
-/// backup had nothing to restore. The summary still lists what was restored.
+/// backup is incomplete or had nothing to restore. The summary still lists what was restored.
 pub fn restore(options: &RestoreOptions) -> Result<(), BackupError> {
     if options.file.is_none() && io::stdin().is_terminal() {
         return Err(BackupError::NoBackup);
@@ -126,7 +127,7 @@ struct Restore {
     linearizable: LinearizableRestore,
 }
 
-/// A record of tokens, or a linearizable key.
+/// A record of tokens, a function library, or a linearizable key.
 struct Entry {
     name: Vec<u8>,
     payload: Vec<u8>,
@@ -153,11 +154,15 @@ fn push_key(batch: &mut RestoreBatch, restore: &[&[u8]], error: Vec<u8>) {
 }
 
 impl Restore {
-    /// Fails if the backup was the wrong one, although no key was refused. A repeated restore
-    /// succeeds, because the keys are as they should be.
+    /// Fails if the backup was incomplete or the wrong one, although no key was refused. A repeated
+    /// restore succeeds, because the keys are as they should be.
     fn check_effect(&mut self, origin: String) -> Result<(), BackupError> {
-        let RestoreSummary { added, changed, expired, skipped, .. } = self.summary;
-        if added + changed + expired + skipped + self.summary.linearizable.total() == 0 {
+        if let Some(gap) = self.summary.gap.take() {
+            return Err(BackupError::Incomplete(gap));
+        }
+        let RestoreSummary { added, changed, expired, skipped, libraries, .. } = self.summary;
+        if added + changed + expired + skipped + libraries + self.summary.linearizable.total() == 0
+        {
             return Err(BackupError::Empty);
         }
         if let Some(group) = self.groups.without_keys() {
@@ -183,7 +188,9 @@ impl Restore {
         let BackupKey { name, payload, .. } = entry;
         match section {
             Section::Keys => return self.key(entry),
-            Section::Gaps => self.summary.note_gap(Gap::of(entry)),
+            Section::Gaps => self.summary.gap = Some(Gap::of(entry)),
+            // All groups have the libraries, so the others have kept them.
+            Section::Libraries if self.groups.are_named => {}
             // These keys belong to their voters, and to no group.
             Section::Linearizable if self.groups.are_named => {
                 self.summary.linearizable.skipped += 1
@@ -215,6 +222,7 @@ impl Restore {
         match self.section {
             _ if entries.is_empty() => Ok(()),
             Section::Tokens => tokens::restore(runner, &entries, summary),
+            Section::Libraries => libraries::restore(runner, &entries, self.is_new, summary),
             _ => self.linearizable.restore(runner, &entries, summary),
         }
     }

@@ -32,7 +32,10 @@ pub(crate) struct RestoreSummary {
     /// Number of records with tokens of ONCE that were merged.
     pub(crate) token_records: u64,
     pub(crate) linearizable: LinearizableCounts,
-    gaps: Vec<Gap>,
+    /// Number of function libraries that were loaded, or that the server had.
+    pub(crate) libraries: u64,
+    /// What the backup says that it lacks.
+    pub(crate) gap: Option<Gap>,
     refused: BTreeMap<String, RefusedKeys>,
 }
 
@@ -84,12 +87,6 @@ impl RestoreSummary {
         self.added + self.changed
     }
 
-    pub(crate) fn note_gap(&mut self, gap: Gap) {
-        if self.gaps.len() < REASONS {
-            self.gaps.push(gap);
-        }
-    }
-
     pub(crate) fn refuse(&mut self, name: &[u8], reason: &str) {
         let is_known = self.refused.contains_key(reason) || self.refused.len() < REASONS;
         let reason = if is_known { reason } else { "other reasons" };
@@ -134,7 +131,9 @@ impl RestoreSummary {
         if self.token_records > 0 {
             let _ = writeln!(text, "Records with tokens of ONCE: {}", grouped(self.token_records));
         }
-        text.extend(self.gaps.iter().map(|gap| format!("{gap}\n")));
+        if self.libraries > 0 {
+            let _ = writeln!(text, "Function libraries: {}", grouped(self.libraries));
+        }
         for (reason, RefusedKeys { keys: count, names }) in &self.refused {
             let dots = if *count > names.len() as u64 { ", …" } else { "" };
             let _ = writeln!(text, "Not restored: {}: {reason}", keys(*count));

@@ -30,7 +30,9 @@ fn restore(server: &Server, path: &Path, flags: &[&str]) -> (bool, String) {
 
 fn check(path: &Path) -> String {
     let output = Command::new(program()).arg("check").arg(path).output().expect("a run");
-    String::from_utf8_lossy(&output.stdout).into_owned()
+    let text = [&output.stdout[..], &output.stderr].map(String::from_utf8_lossy).concat();
+    assert_eq!(output.status.success(), !text.contains("is incomplete"), "{text}");
+    text
 }
 
 #[track_caller]
@@ -129,6 +131,9 @@ fn without_a_majority_a_backup_fails_and_has_all_other_keys() {
     assert_says(dump(server, &path), false, "no majority of their voters");
     let text = check(&path);
     assert!(text.contains("of 1 keys") && text.contains("lacks linearizable keys"), "{text}");
+    let other = Server::headcount(&[]);
+    assert_says(restore(&other, &path, &["--new"]), false, "lacks linearizable keys");
+    assert_eq!(ask::<i64>(&mut crate::clients::connect(&other), "GET views"), 1);
     eventually("the failure is shown", || {
         server.info("headcount_last_backup_status").as_deref() == Some("err")
     });

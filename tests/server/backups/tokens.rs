@@ -43,53 +43,24 @@ fn a_retry_does_not_run_again_after_a_restore_or_a_restart() {
 }
 
 #[test]
-fn every_count_in_a_backup_has_its_token_although_clients_count_meanwhile() {
-    let (source, folder) = (start_with_log(), TempDir::new().expect("a folder"));
-    // The counter is read last, long after the first tokens.
-    let pairs: String = (0..2_000).map(|key| format!(" key{key} 1")).collect();
-    ask(&mut source.connect(), &format!("MSET{pairs}"));
-    let (is_dumped, mut client) = (AtomicBool::new(false), source.connect());
-    ask(&mut client, "SELECT 15");
-    ask(&mut client, "ONCE 1 INCR usage");
-    std::thread::scope(|scope| {
-        scope.spawn(|| {
-            for token in (2..).take_while(|_| !is_dumped.load(Ordering::Relaxed)).take(20_000) {
-                ask(&mut client, &format!("ONCE {token} INCR usage"));
-            }
-        });
-        dump(&source, &backup(&folder));
-        is_dumped.store(true, Ordering::Relaxed);
-    });
-    let server = start_with_log();
-    restored(&server, &backup(&folder), &[]);
-    let mut client = server.connect();
-    ask(&mut client, "SELECT 15");
-    let counted = ask(&mut client, "GET usage");
-    for token in 1..=counted.trim_matches('"').parse().expect("a count") {
-        let reply = ask(&mut client, &format!("ONCE {token} INCR usage"));
-        assert_eq!(reply, format!("(integer) {token}"));
-    }
-    assert_eq!(ask(&mut client, "GET usage"), counted);
-}
-
-#[test]
-fn a_backup_says_what_its_user_could_not_read() {
+fn a_backup_fails_if_its_user_may_not_read_everything() {
     let (server, folder) = (start_with_log(), TempDir::new().expect("a folder"));
     let (mut client, path) = (server.connect(), backup(&folder));
     ask(&mut client, COMMANDS[0]);
-    for (rules, is_complete) in
-        [("+@read ~*", true), ("+@read ~usage", false), ("+scan +dump ~*", false)]
-    {
+    let mut is_complete = |rules: &str| {
         ask(&mut client, &format!("ACL SETUSER saver reset on >pw +@connection +info {rules}"));
         let mut command = headcount(&server, &["dump", "--user", "saver", "--pass", "pw"]);
         let dumped = command.stdout(File::create(&path).expect("a file")).output().expect("a run");
-        assert!(dumped.status.success(), "{dumped:?}");
         let checked = Command::new(program()).arg("check").arg(&path).output().expect("a run");
-        for text in [output_text(&dumped), output_text(&checked), restored(&server, &path, &[])] {
-            assert_eq!(text.contains("The backup lacks tokens of ONCE"), !is_complete, "{text}");
-            assert_eq!(text.contains("Records with tokens of ONCE: "), is_complete, "{text}");
-        }
-    }
+        assert_eq!(dumped.status.success(), checked.status.success(), "{dumped:?} {checked:?}");
+        assert_eq!(dumped.status.success(), !output_text(&dumped).contains("NOPERM"), "{dumped:?}");
+        dumped.status.success()
+    };
+    assert!(!is_complete("+@read ~usage") && !is_complete("+scan +dump ~*"));
+    assert!(is_complete("+@read ~*"));
+    moment::load_library(&server, "1");
+    assert!(!is_complete("+@read ~*"));
+    assert!(is_complete("+@read +function|dump ~*"));
 }
 
 #[test]
