@@ -1,6 +1,7 @@
 //! The state of a client connection.
 
 use super::After;
+use super::request::backup::SharedBackup;
 use super::request::forwarding::Forwarding;
 use super::request::permission::Caller;
 use super::request::queue::Queue;
@@ -33,6 +34,8 @@ pub struct Session {
     pub forwarding: Forwarding,
     /// The outcome of the wait for the next requests, which are those of SYNCED.
     pub synced: Option<Box<SyncedOutcome>>,
+    /// The backup that the client reads, if it has ever begun one.
+    pub(crate) backup: Option<SharedBackup>,
     /// What the connection must do after this command's reply is written.
     pub after: After,
 }
@@ -125,6 +128,7 @@ impl Session {
             drains: Drains::default(),
             forwarding: Forwarding { is_forwarded, ..Forwarding::default() },
             synced: None,
+            backup: None,
             after: After::Nothing,
         }
     }
@@ -145,6 +149,7 @@ impl Session {
             drains: Drains { wrote: self.drains.wrote, ..Drains::default() },
             forwarding: Forwarding { is_forwarded, ..Forwarding::default() },
             synced: None,
+            backup: self.backup.clone(),
             after: After::Nothing,
         }
     }

@@ -342,9 +342,11 @@ impl Node {
     }
 
     /// The memory that does not count towards `maxmemory`, because it only waits to be written to
-    /// the log or confirmed by peers.
+    /// the log or a backup, or confirmed by peers.
     pub fn uncounted_bytes(&self) -> u64 {
-        self.log_buffer_bytes() + self.progress().map_or(0, DrainProgress::window_bytes)
+        self.log_buffer_bytes()
+            + self.progress().map_or(0, DrainProgress::window_bytes)
+            + self.keyspace.moments.copied_bytes()
     }
 
     /// How far this node's writes are drained, durable, and confirmed by peers; `None` if the node

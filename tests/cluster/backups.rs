@@ -68,6 +68,28 @@ fn a_lost_cluster_is_restored_into_an_empty_one() {
     }
 }
 
+#[test]
+fn a_cluster_whose_nodes_were_replaced_in_turn_has_lost_nothing() {
+    let (mut cluster, backup) =
+        (Cluster::start(1), tempfile::NamedTempFile::new().expect("a file"));
+    let _: i64 = ask(&mut cluster.connect(0), "INCRBY usage 7");
+    run(cluster.server(0), "dump", Stdio::null(), backup.reopen().expect("a file").into());
+    let old: String = ask(&mut cluster.connect(0), "CLUSTER MYID");
+    cluster.run(1);
+    cluster.converge();
+    cluster.stop(0);
+    let client = &mut cluster.connect(1);
+    let _: () = ask(client, &format!("CLUSTER FORGET {old}"));
+    assert_eq!(ask::<i64>(client, "GETDEL usage"), 7);
+    eventually("the tombstone is collected", || {
+        cluster.server(1).info("tombstones_waiting").as_deref() == Some("0")
+    });
+    let _: i64 = ask(client, "INCR usage");
+    let file = backup.reopen().expect("a file");
+    let output = try_run(cluster.server(1), &["restore", "--lost"], file.into(), Stdio::piped());
+    assert_eq!(ask::<i64>(client, "GET usage"), 1, "{output:?}");
+}
+
 /// Starts two groups that divide 100 counters.
 fn divided() -> Cluster {
     let cluster = groups::start(&["main", "b"]);

@@ -2,6 +2,7 @@
 
 mod clock;
 mod moment;
+mod repeated;
 mod shared_folder;
 mod tokens;
 

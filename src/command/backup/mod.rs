@@ -2,6 +2,7 @@
 //! linearizable keys. docs/design/backup.md says how they are used.
 
 mod linearizable;
+mod marks;
 mod moment;
 mod tokens;
 
@@ -11,6 +12,7 @@ use super::{Call, CommandError};
 pub(crate) const ROWS: &[Command] = &[
     moment::BEGIN,
     moment::NEXT,
+    marks::RESTORED,
     linearizable::DUMP,
     linearizable::RESTORE,
     linearizable::RESTORED,

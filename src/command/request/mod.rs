@@ -1,5 +1,6 @@
 //! What is known of a request before it runs, and the queues in which it may have to wait.
 
+pub(crate) mod backup;
 pub mod forwarding;
 pub(crate) mod key_positions;
 pub mod linearizable;

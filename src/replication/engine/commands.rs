@@ -42,6 +42,15 @@ impl ReplicationEngine {
         self.identity.configure(settings);
     }
 
+    /// Whether this node has some of the writes of a connected node of its group, but lacks earlier
+    /// ones. It then gets them key by key, so it may have half of a transaction.
+    pub fn is_catching_up(&self) -> bool {
+        let peers = self.other_members();
+        let peers = peers.filter(|(node, peer)| peer.is_up() && self.view.is_in_my_group(*node));
+        let mut batch_logs = peers.filter_map(|(_, peer)| peer.replica());
+        batch_logs.any(|it| self.versions.last_of(it) > self.versions.held(it))
+    }
+
     /// Builds the DUMP payload of the key that `read` returns. The caller must not hold any key.
     pub fn dump(
         &mut self,

@@ -94,6 +94,10 @@ impl ReplicationEngine {
         let lost =
             self.empty_start.filter(|it| matches!(it.finding, Finding::Lost | Finding::Restored));
         let lost_ms = lost.map(|EmptyStart { at_ms, .. }| at_ms);
-        Survivors { nodes: others.chain([me]).collect(), lost_ms }
+        Survivors {
+            nodes: others.chain([me]).collect(),
+            lost_ms,
+            is_divided: self.view.slot_map().is_divided(),
+        }
     }
 }

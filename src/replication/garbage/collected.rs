@@ -105,7 +105,18 @@ impl GcRecord {
 
     /// Whether this node's group has lost its data since the payload was written.
     pub fn has_lost(&self, payload: &Payload, loss: Loss) -> bool {
-        self.0.lock().survivors.have_lost(payload, loss)
+        let inner = self.0.lock();
+        let is_known = |(node, incarnation): &(NodeId, u64)| {
+            let found = inner.view.binary_search_by_key(node, |entry| entry.node);
+            let entry = found.ok().map(|at| &inner.view[at]);
+            entry.is_some_and(|it| {
+                it.incarnation == *incarnation || it.removed == *incarnation.max(&1)
+            })
+        };
+        // Without groups, a cluster that loses its data also loses its list of members. One that
+        // knows a node of the payload has only replaced its nodes in turn.
+        let has_lasted = !inner.survivors.is_divided && payload.origin.met.iter().any(is_known);
+        !has_lasted && inner.survivors.have_lost(payload, loss)
     }
 
     /// Returns the replica ids under which the connected members write. Their counts have all been

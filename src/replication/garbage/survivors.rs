@@ -32,6 +32,8 @@ pub(crate) struct Survivors {
     /// The Unix time in milliseconds at which this node's group started again without its data, if
     /// the group knows of such a loss.
     pub(crate) lost_ms: Option<UnixMs>,
+    /// Whether the cluster has several groups, or ever had.
+    pub(crate) is_divided: bool,
 }
 
 impl Survivors {
@@ -67,7 +69,11 @@ mod tests {
             incarnation: 10,
             is_in_my_group: node == 2,
         };
-        Survivors { nodes: vec![node(1), node(2)], lost_ms: lost_ms.map(UnixMs::new) }
+        Survivors {
+            nodes: vec![node(1), node(2)],
+            lost_ms: lost_ms.map(UnixMs::new),
+            is_divided: true,
+        }
     }
 
     fn payload(read_ms: u64, met: &[(u32, u64)]) -> Payload {

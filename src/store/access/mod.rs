@@ -44,6 +44,7 @@ mod recorded;
 mod registers;
 mod reload;
 mod reply_drops;
+mod restore_marks;
 mod retries;
 mod set;
 mod sorted_set;

@@ -12,6 +12,7 @@ use super::flushing::Flusher;
 use super::history_writes::{Histories, ScopeHistory};
 use super::listing::Listing;
 use super::pop_records::PopRecords;
+use super::restore_marks::RestoreMarks;
 use super::retries::Retries;
 use super::token_pages::ScopeTokens;
 use super::value_snapshot::Copies;
@@ -41,6 +42,12 @@ impl Keyspace {
     #[inline(always)]
     pub fn archives(&self) -> Archives<'_> {
         Archives { keyspace: self }
+    }
+
+    /// The backups that have been restored here.
+    #[inline(always)]
+    pub fn restore_marks(&self) -> RestoreMarks<'_> {
+        RestoreMarks { keyspace: self }
     }
 
     /// Eviction at `maxmemory`.

@@ -203,14 +203,17 @@ impl<'k> Keys<'k> {
     }
 
     /// Marks an entry as dirty before it is incremented with its shard locked shared.
+    ///
+    /// # Errors
+    /// [`AccessError::NeedsExclusive`] if a backup needs a copy of the entry first.
     #[inline]
-    pub(crate) fn mark_shared(&self, key: KeyRef<'_>, entry: &Entry) {
-        if self.keyspace.is_unmarked(entry)
-            && let Some(guard) = self.guard(key)
-        {
-            let lock = self.keyspace.lock_of(key);
-            self.keyspace.mark_counted(lock, guard.shard().dirty(), key.hash, entry);
+    pub(crate) fn mark_shared(&self, key: KeyRef<'_>, entry: &Entry) -> Result<(), AccessError> {
+        let shard = self.guard(key).map(Guard::shard).filter(|shard| !shard.needs_copy(key));
+        let shard = shard.ok_or(AccessError::NeedsExclusive)?;
+        if self.keyspace.is_unmarked(entry) {
+            self.keyspace.mark_counted(self.keyspace.lock_of(key), shard.dirty(), key.hash, entry);
         }
+        Ok(())
     }
 
     /// Notifies watching, blocked and caching clients that a key of this scope has changed. Some

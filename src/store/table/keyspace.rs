@@ -11,6 +11,7 @@ use super::gc_state::GcState;
 use super::history::{ChangeHistory, HistoryPolicy};
 use super::mark::DirtyShards;
 use super::memory_use::MemoryGauge;
+use super::moments::Moments;
 use super::once::{TokenState, Tokens};
 use super::popped::PoppedElements;
 use super::quorum_keys::QuorumKeys;
@@ -78,6 +79,8 @@ pub struct Keyspace {
     pub quorum_keys: QuorumKeys,
     pub(crate) popped: PoppedElements,
     pub(crate) archiving: Archiving,
+    /// The backups that are being read.
+    pub moments: Moments,
     /// How much of `maxmemory` is left.
     pub memory: MemoryGauge,
     pub(super) stamps_deadlines: AtomicBool,
@@ -134,6 +137,7 @@ impl Keyspace {
             stamps_deadlines: AtomicBool::new(false),
             memory: MemoryGauge::default(),
             archiving: Archiving::default(),
+            moments: Moments::default(),
             locks: LockManager::default(),
             grouped: sync::Mutex::default(),
             counts: RemovalCounts::default(),

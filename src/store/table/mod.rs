@@ -23,6 +23,7 @@ mod loan;
 mod lookahead;
 mod mark;
 mod memory_use;
+mod moments;
 mod once;
 mod pending_sums;
 mod popped;
@@ -64,6 +65,7 @@ pub use listed_keys::{CHUNK_KEYS, ListedKey};
 pub use lookahead::Lookahead;
 pub(crate) use mark::Dirty;
 pub use memory_use::{CountedMemory, MemoryUse};
+pub(crate) use moments::Moment;
 pub(crate) use once::{
     Count, Digest, Fact, PAGE_BYTES, Page, PageId, PagedCount, PagedToken, Part, Run, digest_of,
     user_id,

@@ -64,6 +64,11 @@ pub enum BackupError {
         keys(*count)
     )]
     Interrupted { error: Box<BackupError>, count: u64 },
+    #[error(
+        "Nothing was restored: `headcount restore --new` has written this backup here before, so a merge would count it \
+         twice. Only --new can write it again"
+    )]
+    Overwritten,
     #[error("Nothing was restored, because the backup has no keys")]
     Empty,
     #[error(

@@ -20,8 +20,8 @@ use output::{BackupOutput, Dumped};
 ///
 /// # Errors
 /// Fails if the server or standard output ended the dump. The backup then lacks its footer, so it
-/// cannot be mistaken for a complete one. Also fails if linearizable keys cannot be read. The backup
-/// then has everything else, and says what it lacks.
+/// cannot be mistaken for a complete one. Also fails if linearizable keys cannot be read. The
+/// backup then has everything else, and says what it lacks.
 pub fn dump(login: &Login) -> Result<(), BackupError> {
     if io::stdout().is_terminal() {
         return Err(BackupError::OutputIsTerminal);

@@ -49,8 +49,8 @@ impl<W: Write> BackupOutput<W> {
         Ok(self.dumped)
     }
 
-    /// Adds the libraries, tokens and keys that a node has at one moment, and returns the slots that
-    /// its group had then. `progress` is called after each page.
+    /// Adds the libraries, tokens and keys that a node has at one moment, and returns the slots
+    /// that its group had then. `progress` is called after each page.
     pub(super) fn add_moment(
         &mut self,
         runner: &mut dyn CommandRunner,

@@ -55,6 +55,11 @@ impl TargetGroups {
         self.are_named && self.groups.iter().all(|group| group.is_lost)
     }
 
+    /// Whether any of the groups has lost its data.
+    pub(crate) fn has_loss(&self) -> bool {
+        self.groups.iter().any(|group| group.is_lost)
+    }
+
     /// Notes a key of the backup, and returns whether it is to be restored.
     pub(crate) fn take(&mut self, key: &[u8]) -> bool {
         let (slot, mut is_taken) = (key_slot(key), !self.are_named);

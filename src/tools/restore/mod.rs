@@ -3,6 +3,7 @@
 mod groups;
 mod libraries;
 mod linearizable;
+mod marks;
 mod summary;
 mod tokens;
 
@@ -24,6 +25,7 @@ use headcount_node::clock::unix_ms;
 use headcount_replication::Payload;
 use headcount_resp::{ErrorCode, KnownError};
 use linearizable::LinearizableRestore;
+use marks::{Marks, Way};
 use summary::{DELETED, RestoreSummary};
 
 /// Time after which retries are given up, because the server's peers seem to be unreachable.
@@ -62,10 +64,12 @@ pub fn restore(options: &RestoreOptions) -> Result<(), BackupError> {
     let argument_bytes_max = longest_argument(&mut client)?;
     let groups = TargetGroups::look_up(&mut client, &options.groups)?;
     let mut reader = BackupReader::open(&input.name, io::BufReader::new(&input.file))?;
+    let marks = Marks::of(&reader.header(), options);
+    let is_lost = is_lost(&mut client, options, &groups, &marks)?;
     let mut restore = Restore {
         client,
         is_new: options.new,
-        is_lost: options.lost || groups.are_lost(),
+        is_lost,
         groups,
         argument_bytes_max,
         database: None,
@@ -100,8 +104,33 @@ pub fn restore(options: &RestoreOptions) -> Result<(), BackupError> {
         Ok(()) if summary.refusals() > 0 => {
             Err(BackupError::KeysRefused { count: summary.refusals() })
         }
-        Ok(()) => restore.check_effect(describe_origin(&reader.header())),
+        Ok(()) => {
+            restore.check_effect(describe_origin(&reader.header()))?;
+            marks.set(&mut restore.client)
+        }
     }
+}
+
+/// Whether the keys are merged as into groups that have lost their data. Fails if a merge would
+/// count twice in any case.
+fn is_lost(
+    client: &mut Client,
+    options: &RestoreOptions,
+    groups: &TargetGroups,
+    marks: &Marks<'_>,
+) -> Result<bool, BackupError> {
+    if options.new || groups.are_lost() {
+        return Ok(groups.are_lost());
+    }
+    if !groups.has_loss() && marks.has(client, Way::Overwritten)? {
+        return Err(BackupError::Overwritten);
+    }
+    let is_repeated = options.lost && marks.has(client, Way::Merged)?;
+    if is_repeated {
+        writeln!(io::stderr(), "--lost is ignored, because this backup was restored here before")
+            .ok();
+    }
+    Ok(options.lost && !is_repeated)
 }
 
 /// A restore in progress. One batch is executed by the server while the next one is filled.

@@ -89,15 +89,18 @@ fn a_replay_after_a_restore_counts_each_event_once_also_in_the_history() {
     let start = || Server::headcount(&["--history-prefix", "usage"]);
     let (server, target, folder) = (start(), start(), TempDir::new().expect("a folder"));
     let client = &mut server.connect();
-    let (first, second) =
-        ("SELECT 1, ONCE a# INCR usage", "ONCE b# INCR usage, ONCE c# INCR later");
+    let (first, second) = (
+        "SELECT 1, ONCE a# INCR usage",
+        "SELECT 0, ONCE b# INCR later, SELECT 1, ONCE c# INCR usage",
+    );
     fill_buffers(client);
     run_all(client, first);
     dump_around(&server, &backup(&folder), || run_all(client, second));
     restored(&target, &backup(&folder), &["--new"]);
     let client = &mut target.connect();
     run_all(client, &format!("{first}, {second}"));
-    assert_eq!(ask(client, "MGET usage later"), "1) \"200\"\n2) \"100\"");
+    assert_eq!(ask(client, "GET usage"), "\"200\"");
+    assert_eq!(ask(&mut target.connect(), "GET later"), "\"100\"");
     let Ok(Reply::Array(minutes)) = client.call(&["TS.RANGE", "usage", "-", "+"]) else {
         panic!("no history")
     };

@@ -1,0 +1,41 @@
+//! A backup that is restored a second time counts nothing twice, whichever options it has.
+
+use super::*;
+
+#[test]
+fn restore_lost_adds_no_count_that_was_reset_since_the_first_restore() {
+    let (source, folder) = (start_with_log(), TempDir::new().expect("a folder"));
+    ask(&mut source.connect(), "INCRBY usage 7");
+    dump(&source, &backup(&folder));
+    let flags = ["--appendonly", "yes", "--dir", folder.path().to_str().expect("UTF-8")];
+    let server = Server::headcount(&flags);
+    for _ in 0..2 {
+        restored(&server, &backup(&folder), &["--lost"]);
+    }
+    // After a restart, a deletion leaves no tombstone.
+    assert!(server.signal(Signal::TERM).success());
+    let server = Server::headcount(&flags);
+    let client = &mut server.connect();
+    assert_eq!(ask(client, "GETDEL usage"), "\"7\"");
+    ask(client, "INCR usage");
+    eventually("no tombstone is left", || {
+        server.info("tombstones_waiting").is_none_or(|count| count == "0")
+    });
+    let text = output_text(&restore(&server, &backup(&folder), &["--lost"]));
+    assert_eq!(ask(client, "GET usage"), "\"1\"", "{text}");
+    assert!(text.contains("--lost is ignored"), "{text}");
+}
+
+#[test]
+fn a_backup_that_has_overwritten_the_keys_is_not_merged_into_them() {
+    let (source, server) = (start_with_log(), start_with_log());
+    let folder = TempDir::new().expect("a folder");
+    ask(&mut source.connect(), "INCRBY usage 7");
+    dump(&source, &backup(&folder));
+    restored(&server, &backup(&folder), &["--new"]);
+    for flags in [&[][..], &["--lost"]] {
+        let output = restore(&server, &backup(&folder), flags);
+        assert_eq!(ask(&mut server.connect(), "GET usage"), "\"7\"");
+        assert!(!output.status.success() && output_text(&output).contains("count it twice"));
+    }
+}
