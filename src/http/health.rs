@@ -57,8 +57,16 @@ pub(crate) async fn ready(
             Some(it) => {
                 json!({ "status": "loading", "percent": it.percent, "seconds_left": it.left_s })
             }
+            // The addresses of the peers are not for clients without a login.
+            None if node.join_refusal().is_some() => {
+                json!({ "status": "loading", "reason": "a peer refuses this new node: see its log" })
+            }
             None => json!({ "status": "loading" }),
         });
+    }
+    if node.is_isolated() {
+        let reason = "this new node has not reached its cluster yet";
+        return unready(json!({ "status": "isolated", "reason": reason }));
     }
     if let Some((cluster, max_lag_ms)) = node.cluster.as_ref().zip(max_lag_ms)
         && let data_age_ms = cluster.status_without_keys().data_age_ms

@@ -298,6 +298,17 @@ impl Node {
         self.cluster.as_ref()?.readiness.catch_up()
     }
 
+    /// Why this new node cannot join its cluster, while it is loading for that reason.
+    pub fn join_refusal(&self) -> Option<String> {
+        self.cluster.as_ref()?.readiness.refusal()
+    }
+
+    /// Whether this node is new, and has not got the data of any of its peers. It may serve
+    /// clients, but is not ready for them.
+    pub fn is_isolated(&self) -> bool {
+        self.cluster.as_ref().is_some_and(|cluster| cluster.readiness.is_isolated())
+    }
+
     /// Whether the data is still being read from the disk, or imported.
     #[inline]
     pub fn is_reading(&self) -> bool {

@@ -98,6 +98,10 @@ async fn reach(
             Err(error) => errors.push(error),
         }
     }
+    if is_own_name(&sockets, &errors) {
+        errors.retain(|error| refusal_of(error).is_some());
+        return Err(errors);
+    }
     // Without a secret, a node of another cluster at the source would admit this one.
     let has_secret = !shared.node.config().cluster_secret.is_empty();
     let source = shared.node.peer_addresses.lock().source(address);
@@ -122,6 +126,19 @@ async fn reach(
         errors.push(error);
     }
     Err(errors)
+}
+
+/// Whether all addresses of one IP version lead to this node, and nothing answers at the others.
+/// That is so for `localhost` if the node listens only on 127.0.0.1.
+fn is_own_name(sockets: &[SocketAddr], errors: &[ConnectionError]) -> bool {
+    let is_own = |error| refusal_of(error) == Some(PeerRefusal::Myself);
+    let attempts = || sockets.iter().zip(errors);
+    attempts().find(|(_, error)| is_own(error)).is_some_and(|(own, _)| {
+        attempts().all(|(socket, error)| {
+            let is_unused = matches!(error, ConnectionError::Io(_)) && !error.is_refusal();
+            is_own(error) || socket.is_ipv4() != own.is_ipv4() && is_unused
+        })
+    })
 }
 
 /// Whether another node of this cluster has answered.
@@ -296,6 +313,8 @@ fn give_up(shared: &PeerContext, address: &str, errors: &[ConnectionError]) {
     let refusal = joint_refusal(errors);
     let needs_change = errors.iter().any(ConnectionError::needs_change);
     shared.cluster.set_refusal(address, needs_change.then(|| reasons.clone()));
+    let refused = errors.iter().find(|error| error.is_refusal()).map(ConnectionError::to_string);
+    shared.engine(|engine, _| engine.handshakes().set_refusal(address, refused));
     if errors.iter().all(ConnectionError::is_harmless)
         || !shared.repeated_errors.borrow_mut().is_new(address, &reasons)
     {
@@ -395,6 +414,11 @@ mod tests {
     #[test]
     fn a_name_belongs_to_this_node_only_if_all_its_addresses_do() {
         let refused = |refusal| ConnectionError::Handshake(HandshakeError::Refused(refusal));
+        let vacant = io::Error::from(io::ErrorKind::ConnectionRefused).into();
+        let errors = [refused(PeerRefusal::Myself), vacant];
+        let own = SocketAddr::from((Ipv4Addr::LOCALHOST, 1));
+        assert!(is_own_name(&[own, (Ipv6Addr::LOCALHOST, 1).into()], &errors));
+        assert!(!is_own_name(&[own, ([127, 0, 0, 2], 1).into()], &errors));
         assert_eq!(joint_refusal(&[ConnectionError::Slow]), None);
         assert_eq!(joint_refusal(&[refused(PeerRefusal::Myself)]), Some(PeerRefusal::Myself));
         assert_eq!(joint_refusal(&[refused(PeerRefusal::Myself), ConnectionError::Slow]), None);

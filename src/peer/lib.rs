@@ -18,6 +18,7 @@ mod forwarding;
 mod halves;
 mod identity;
 mod incoming;
+mod joining;
 mod keepalives;
 mod listener;
 mod outbox;

@@ -1,9 +1,11 @@
 //! TLS on connections between peers, as `tls-cluster` configures it.
 
-use super::wire::ConnectionError;
+use super::wire::{ConnectionError, turn_away};
 use headcount_config::TlsCluster;
 use headcount_net::{Contexts, PeerContexts, Stream};
 use headcount_node::Node;
+use headcount_replication::PeerRefusal;
+use headcount_replication::handshake::HandshakeError;
 use std::sync::Arc;
 use tokio::net::TcpStream;
 
@@ -32,9 +34,6 @@ pub(crate) async fn dial(
 /// Runs the acceptor's side of the TLS handshake if the peer begins one.
 pub(crate) async fn accept(node: &Node, stream: TcpStream) -> Result<Stream, ConnectionError> {
     let mode = node.config().tls.cluster;
-    if mode == TlsCluster::No {
-        return Ok(Stream::Tcp(stream));
-    }
     let mut first = [0];
     if stream.peek(&mut first).await? == 0 {
         return Err(ConnectionError::ClosedByPeer);
@@ -43,7 +42,14 @@ pub(crate) async fn accept(node: &Node, stream: TcpStream) -> Result<Stream, Con
         ([TLS_HANDSHAKE], Some(Contexts { peers: Some(PeerContexts { accept, .. }), .. })) => {
             Stream::Tcp(stream).accept_tls(accept.clone()).await.map_err(ConnectionError::Tls)
         }
-        _ if mode == TlsCluster::Yes => Err(ConnectionError::Plain),
+        _ if mode == TlsCluster::Yes => {
+            turn_away(stream, &PeerRefusal::Tls);
+            Err(ConnectionError::Plain)
+        }
+        ([TLS_HANDSHAKE], _) => {
+            turn_away(stream, &PeerRefusal::Tls);
+            Err(HandshakeError::Malformed.into())
+        }
         _ => Ok(Stream::Tcp(stream)),
     }
 }

@@ -1,7 +1,7 @@
 //! Derives the settings of the replication engine from the configuration.
 
-use super::announce;
 use super::identity::{IdentityError, IdentityFile, StoredIdentity};
+use super::{announce, joining};
 use headcount_base::{MonoMs, NodeId, Replica, UnixMs};
 use headcount_config::{AppendFsync, Config};
 use headcount_node::Cluster;
@@ -39,6 +39,9 @@ pub fn make_cluster(config: &Config, has_files: bool) -> Result<Option<Cluster>,
     let clients = announce::for_clients(config, &engine.settings().address);
     engine.notices_mut().set_clients(clients);
     engine.notices_mut().set_place(Place::of(config));
+    if !is_standalone && joining::begin(config, has_files)? {
+        engine.handshakes().mark_new();
+    }
     if survives {
         engine.persistence().keep_journal();
     }

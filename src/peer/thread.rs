@@ -4,11 +4,12 @@ use super::farewell::{CONFIRMATION, Farewell, OwnData, RESCUE};
 use super::listener::{PeerListener, is_denied};
 use super::shared::PeerContext;
 use super::ticker::Ticker;
+use super::wire::turn_away;
 use super::{consensus, dial, incoming, posts, tunnels};
 use headcount_config::Config;
 use headcount_net::tcp::BindError;
 use headcount_node::{InternalConnector, Node};
-use headcount_replication::ReplicationEngine;
+use headcount_replication::{PeerRefusal, ReplicationEngine};
 use std::io;
 use std::net::SocketAddr;
 use std::rc::Rc;
@@ -154,7 +155,9 @@ impl PeerTasks {
 
     fn welcome(&mut self, accepted: io::Result<(TcpStream, SocketAddr)>) {
         match accepted {
-            Ok((_, from)) if is_denied(from, &self.ticker.applied, &self.shared) => {}
+            Ok((stream, from)) if is_denied(from, &self.ticker.applied, &self.shared) => {
+                turn_away(stream, &PeerRefusal::Protected);
+            }
             Ok(accepted) => {
                 let pending = self.listener.admit(accepted, &self.shared);
                 self.tasks.spawn_local(incoming::serve(self.shared.clone(), pending));

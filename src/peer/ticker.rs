@@ -2,6 +2,7 @@
 
 use super::announce;
 use super::identity::{IdentityFile, IdentitySaver, StoredIdentity};
+use super::joining;
 use super::keepalives::KeepaliveThread;
 use super::listener::warn_of_secret;
 use super::settings::{NodeIdentity, settings};
@@ -25,6 +26,8 @@ pub(crate) struct Ticker {
     /// The configuration that the engine uses.
     pub(crate) applied: Arc<Config>,
     identity: IdentitySaver,
+    /// Whether the node had yet to join its cluster at the last tick.
+    was_new: bool,
     _keepalives: Option<KeepaliveThread>,
 }
 
@@ -38,6 +41,7 @@ impl Ticker {
             directory_due_ms: MonoMs::ZERO,
             config: CachedConfig::default(),
             identity: IdentitySaver::new(IdentityFile::of(&applied), kept),
+            was_new: true,
             applied,
         };
         ticker.follow_needed_roles();
@@ -98,6 +102,10 @@ impl Ticker {
             shared.node.tick_single_server();
         }
         shared.follow_up();
+        if self.was_new && !shared.engine(|engine, _| engine.handshakes().is_new()) {
+            self.was_new = false;
+            joining::end(&self.applied);
+        }
         self.keep(identity);
         dials
     }

@@ -4,14 +4,15 @@ use super::outbox::WriteBuffer;
 use super::tunnels::ProvenRequest;
 use headcount_net::{Stream, failure_text};
 use headcount_replication::handshake::{
-    BusyNode, Challenged, DialPurpose, Forwarder, Greeted, HANDSHAKE_LIMIT_BYTES, HandshakeClient,
-    HandshakeError, HandshakeServer, Proven, Rejected,
+    self, BusyNode, Challenged, DialPurpose, Forwarder, Greeted, HANDSHAKE_LIMIT_BYTES,
+    HandshakeClient, HandshakeError, HandshakeServer, Proven, Rejected,
 };
 use headcount_replication::{
     EncodedFrame, FrameError, FrameReader, Greeting, InputFault, PeerFrame, PeerRefusal, Resume,
 };
-use std::io;
+use std::io::{self, Read, Write};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
 
 /// Number of bytes for which there is room in each read.
 const READ_BYTES: usize = 64 << 10;
@@ -94,6 +95,16 @@ impl ConnectionError {
             && !matches!(self.refusal(), Some(PeerRefusal::NotReady))
     }
 
+    /// Whether a node has answered, and will not connect with this one as things are.
+    pub(crate) fn is_refusal(&self) -> bool {
+        match self {
+            // TLS 1.3 reports a certificate that was not accepted only after its handshake.
+            ConnectionError::Io(error) => error.kind() == io::ErrorKind::InvalidData,
+            ConnectionError::Silent => false,
+            _ => self.needs_change() && !self.is_vacant(),
+        }
+    }
+
     /// Why one of the two nodes refuses the connection.
     pub(crate) fn refusal(&self) -> Option<&PeerRefusal> {
         match self {
@@ -102,6 +113,14 @@ impl ConnectionError {
             _ => None,
         }
     }
+}
+
+/// Closes a connection before its handshake, and tells the dialler why. This never waits.
+pub(crate) fn turn_away(stream: TcpStream, refusal: &PeerRefusal) {
+    let Ok(mut stream) = stream.into_std() else { return };
+    // A socket that is closed with unread data resets its connection, which may lose the answer.
+    let _ = stream.read(&mut [0; 4096]);
+    let _ = stream.write_all(&handshake::turn_away(refusal).encode(0));
 }
 
 /// Who has dialled a connection.

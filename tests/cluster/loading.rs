@@ -1,6 +1,8 @@
 //! A node that starts without data replies `-LOADING` until it has fetched the data from another
 //! node, or until it is clear that no node can be reached.
 
+mod new_nodes;
+
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 

@@ -79,18 +79,18 @@ fn nodes_with_different_secrets_stay_apart_and_both_say_why() {
     let ports = [free_port(), free_port()];
     let first = node(ports[0], &[], &["--cluster-secret", "one"]);
     let peers = [format!("127.0.0.1:{}", ports[0])];
-    // The short timeout makes the node answer clients soon, although it is not admitted.
-    let soon = ["--cluster-secret", "other", "--cluster-node-timeout", "1000"];
-    let second = node(ports[1], &peers, &soon);
+    let second = node(ports[1], &peers, &["--cluster-secret", "other"]);
     let reason = "the nodes have different values of cluster-secret";
     for server in [&first, &second] {
         eventually("the log says why", || log(server).contains(reason));
         assert_eq!(server.info("peers").as_deref(), Some("0"));
-        call(server, &["INCR", "key"]);
     }
+    call(&first, &["INCR", "key"]);
     // The secret can be changed at run time, and the next attempt to connect succeeds.
-    assert_eq!(call(&second, &["CONFIG", "SET", "cluster-secret", "one"]), "OK");
+    let set = second.connect_early().call(&["CONFIG", "SET", "cluster-secret", "one"]);
+    assert_eq!(show(&set), "OK");
     wait_for_links(&[&first, &second]);
+    call(&second, &["INCR", "key"]);
     eventually("all counts are there", || call(&first, &["GET", "key"]) == "\"2\"");
 }
 

@@ -15,16 +15,15 @@ fn who_lacks_the_secret_gets_nothing() {
         let first = cluster.network.address(0).to_string();
         let peer = ["--cluster-peer", &first, "--cluster-node-timeout", "1000"];
         cluster.run_with(2, &[&peer[..], &["--cluster-secret", secret]].concat());
-        let mut outsider = cluster.connect(2);
-        tell(&mut outsider, &["SADD online eve"]);
         let reason = "the nodes have different values of cluster-secret";
         for node in [0, 2] {
             eventually("both say why", || cluster.log(node).contains(reason));
         }
-        assert_eq!(ask::<usize>(&mut outsider, "DBSIZE"), 1);
+        assert_eq!(cluster.server(2).info("db0"), None);
         assert_eq!(ask::<usize>(&mut client, "DBSIZE"), 1);
         assert_eq!(ask::<i64>(&mut client, "WAIT 2 300"), 1, "it is nobody");
-        assert_eq!((cluster.peers(0).len(), cluster.peers(2).len()), (1, 0));
+        assert_eq!(cluster.peers(0).len(), 1);
+        assert_eq!(cluster.server(2).info("peers").as_deref(), Some("0"));
     }
 }
 

@@ -57,11 +57,9 @@ fn peers_need_a_certificate_of_the_authority() {
     let ports = [free_port(), free_port(), free_port(), free_port()];
     let nodes = [0, 1].map(|at| node(&ports, at, &flags(&authority, "yes")));
     wait_for_peers(&nodes.each_ref(), 1);
-    // The short timeout makes the nodes answer clients soon, although they are not admitted.
-    let soon = ["--cluster-node-timeout".to_owned(), "1000".to_owned()];
-    let plain = node(&ports, 2, &soon);
-    let foreign = node(&ports, 3, &[flags(&other, "yes"), soon.to_vec()].concat());
-    for server in nodes.iter().chain([&plain, &foreign]) {
+    let plain = node(&ports, 2, &[]);
+    let foreign = node(&ports, 3, &flags(&other, "yes"));
+    for server in &nodes {
         call(server, &["INCR", "views"]);
     }
     for server in &nodes {
@@ -74,7 +72,7 @@ fn peers_need_a_certificate_of_the_authority() {
     });
     eventually("the outsider knows", || log(&foreign).contains("invalid peer certificate"));
     for outsider in [&plain, &foreign] {
-        assert_eq!(call(outsider, &["GET", "views"]), "\"1\"");
+        assert_eq!(outsider.info("db0"), None);
     }
     assert_eq!(nodes[0].info("peers").as_deref(), Some("1"));
 }

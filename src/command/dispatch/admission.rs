@@ -42,11 +42,7 @@ impl Batch<'_, '_> {
         }
         // Redis checks no memory while it loads, so this check comes first.
         if !flags.has(Flags::LOADING) && self.node.is_loading() && !session.execution.is_importer {
-            return match self.node.catch_up() {
-                _ if self.node.is_reading() => refused(READING),
-                Some(catch_up) => refused(&format!("{LOADING}: {catch_up}")),
-                None => refused(LOADING),
-            };
+            return refused(&loading_error(self.node));
         }
         let config = self.config.get(&self.node.config);
         // Every command triggers eviction, but only commands that use memory are refused.
@@ -86,6 +82,16 @@ impl Batch<'_, '_> {
         let refused =
             consensus.and_then(|consensus| linearizable::refusal(consensus, session, request));
         refused.map_or(Ok(()), Err)
+    }
+}
+
+/// Returns the error of a node that is loading, which says what the node waits for.
+#[cold]
+fn loading_error(node: &Node) -> String {
+    match node.join_refusal().or_else(|| node.catch_up().map(|it| it.to_string())) {
+        _ if node.is_reading() => READING.to_owned(),
+        Some(detail) => format!("{LOADING}: {detail}"),
+        None => LOADING.to_owned(),
     }
 }
 

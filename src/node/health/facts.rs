@@ -94,6 +94,9 @@ pub(crate) struct Facts {
     pub(crate) config: Arc<Config>,
     /// Whether clients get LOADING errors.
     pub(crate) is_loading: bool,
+    /// Whether the node is new and has the data of no peer, and why it cannot join.
+    pub(crate) is_isolated: bool,
+    pub(crate) join_refusal: Option<String>,
     /// Bytes that were read from the disk at the start, and how many there are.
     pub(crate) loaded_bytes: (u64, u64),
     /// The running script, if other clients get BUSY errors because of it.
@@ -163,6 +166,8 @@ impl Facts {
             now_ms: wall_ms(),
             started_ms: node.started_ms,
             is_loading: node.is_loading(),
+            is_isolated: node.is_isolated(),
+            join_refusal: node.join_refusal(),
             loaded_bytes: (
                 stats(|it| it.loaded_bytes.load(Relaxed)),
                 stats(|it| it.loading_bytes.load(Relaxed)),
@@ -261,6 +266,8 @@ impl Facts {
             started_ms: UnixMs::ZERO,
             config: Arc::default(),
             is_loading: false,
+            is_isolated: false,
+            join_refusal: None,
             loaded_bytes: (0, 0),
             busy_script: None,
             clients: 1,

@@ -9,7 +9,7 @@ use crate::ScriptKind;
 use headcount_base::{NodeId, UnixMs};
 
 pub(crate) const CHECKS: &[Check] =
-    &[loading, partial, no_majority, busy_script, clients_refused, certificate];
+    &[loading, partial, isolated, no_majority, busy_script, clients_refused, certificate];
 
 /// Time for which refused clients are reported as a problem.
 const RECENT_MS: u64 = 60_000;
@@ -25,6 +25,8 @@ fn loading(facts: &Facts, _: &Rises) -> Option<Problem> {
         (None, 0) => "Wait. If no other node answers, it goes on with its own data.".to_owned(),
         _ => format!("Wait: {} of {} are read from the disk.", size(loaded), size(all)),
     };
+    let refused = |reason| format!("Correct the configuration. This new node {reason}.");
+    let advice = facts.join_refusal.as_ref().map_or(advice, refused);
     let problem = Problem::new(Severity::Critical, "loading", "This node is loading its data")
         .effect("Clients get LOADING errors until it has finished. Other nodes serve them.")
         .advice(advice)
@@ -40,6 +42,15 @@ fn partial(facts: &Facts, _: &Rises) -> Option<Problem> {
         .advice("Bring another node of its group back. This one then fetches the rest by itself.")
         .docs("operate/nodes.md#a-node-that-starts");
     (facts.cluster.as_ref()?.is_partial && !facts.is_loading).then_some(problem)
+}
+
+fn isolated(facts: &Facts, _: &Rises) -> Option<Problem> {
+    let title = "This new node has not reached its cluster yet";
+    let problem = Problem::new(Severity::Critical, "data-partial", title)
+        .effect("It lacks the keys of the other nodes, so it does not report that it is ready.")
+        .advice("Start the other nodes, or check cluster-peer and the network.")
+        .docs("operate/nodes.md#a-node-that-starts");
+    (facts.is_isolated && !facts.is_loading).then_some(problem)
 }
 
 fn no_majority(facts: &Facts, _: &Rises) -> Option<Problem> {

@@ -63,6 +63,9 @@ impl ReplicationEngine {
 
     /// Serves clients once this node has caught up, or has made no progress for long.
     pub(super) fn review_gate(&mut self, now: Now) {
+        if self.gate.is_new() {
+            self.review_joining(now);
+        }
         if self.gate.is_open() || !self.peers.has_addresses() {
             return self.gate.open(ALONE);
         }
@@ -112,6 +115,29 @@ impl ReplicationEngine {
             self.gate.note_progress(now.mono_ms);
         }
         self.gate.open_if_overdue(why, self.settings().node_timeout_ms, now);
+    }
+
+    /// Decides whether a new node is refused, is isolated, or has joined.
+    fn review_joining(&mut self, now: Now) {
+        let connected = || self.peers.values().filter(|peer| peer.is_up());
+        let is_connected = connected().next().is_some();
+        let is_only_node = !is_connected
+            && self.peers.has_reached_all_addresses(&self.settings().address)
+            && self.view.others().next().is_none();
+        let has_joined = is_only_node
+            || match self.group_peers().any(PeerState::is_up) {
+                true => self.group_peers().any(|peer| peer.is_up() && self.has_data_of(peer)),
+                false => is_connected,
+            };
+        // Two new nodes may admit each other while the cluster refuses both.
+        let is_admitted = is_only_node || connected().any(has_data);
+        match self.peers.refusal().filter(|_| !is_admitted) {
+            Some(reason) => self.gate.refuse(reason, now),
+            None if is_connected || is_only_node => self.gate.end_refusal(now),
+            // A peer that has refused this node, and is down now, still has the data.
+            None => {}
+        }
+        self.gate.set_new(!(has_joined && self.gate.is_open()), !has_joined);
     }
 
     /// The members that may have the rest, while this node has fetched only a part of the data.

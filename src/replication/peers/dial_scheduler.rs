@@ -21,6 +21,8 @@ struct DialTarget {
     seed: bool,
     next_ms: MonoMs,
     backoff_ms: u64,
+    /// Why the node there has refused the last attempt.
+    refusal: Option<String>,
 }
 
 /// All addresses that this node dials.
@@ -64,7 +66,7 @@ impl DialScheduler {
     /// Records that `node` has answered at an address, and resets the address's backoff.
     pub(crate) fn opened(&mut self, address: &str, node: NodeId) {
         if let Some(target) = self.targets.get_mut(address) {
-            target.node = Some(node);
+            (target.node, target.refusal) = (Some(node), None);
             target.backoff_ms = BACKOFF_MIN_MS;
             target.next_ms = MonoMs::ZERO;
         }
@@ -77,6 +79,19 @@ impl DialScheduler {
             target.next_ms = now_ms + target.backoff_ms + jitter_ms;
             target.backoff_ms = (target.backoff_ms * 2).min(BACKOFF_MAX_MS);
         }
+    }
+
+    /// Records why the node at an address has refused the last attempt; `None` if none has.
+    pub(crate) fn set_refusal(&mut self, address: &str, refusal: Option<String>) {
+        if let Some(target) = self.targets.get_mut(address) {
+            target.refusal = refusal;
+        }
+    }
+
+    /// An address whose node has refused the last attempt and is not `connected`, and the reason.
+    pub(crate) fn refusal(&self, connected: impl Fn(NodeId) -> bool) -> Option<(&str, &str)> {
+        let mut waiting = self.targets.iter().filter(|(_, it)| !it.node.is_some_and(&connected));
+        waiting.find_map(|(address, target)| Some((address.as_str(), target.refusal.as_deref()?)))
     }
 
     /// Ends the backoff of a node that has proven to be reachable. A dial that is in progress is
@@ -142,8 +157,13 @@ impl DialScheduler {
     }
 
     fn add(&mut self, address: &str, node: Option<NodeId>) -> &mut DialTarget {
-        let new =
-            || DialTarget { node, seed: false, next_ms: MonoMs::ZERO, backoff_ms: BACKOFF_MIN_MS };
+        let new = || DialTarget {
+            node,
+            seed: false,
+            next_ms: MonoMs::ZERO,
+            backoff_ms: BACKOFF_MIN_MS,
+            refusal: None,
+        };
         self.targets.entry(address.to_owned()).or_insert_with(new)
     }
 }

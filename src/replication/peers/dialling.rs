@@ -84,6 +84,17 @@ impl PeerTable {
         self.dials.failed(address, now.mono_ms, rng);
     }
 
+    /// Records why the node at an address has refused the last attempt; `None` if none has.
+    pub(crate) fn set_refusal(&mut self, address: &str, refusal: Option<String>) {
+        self.dials.set_refusal(address, refusal);
+    }
+
+    /// Says which node refuses this one, and why.
+    pub(crate) fn refusal(&self) -> Option<String> {
+        let (address, reason) = self.dials.refusal(|node| is_dialled(&self.of_nodes, node))?;
+        Some(format!("cannot join with {address}: {reason}"))
+    }
+
     /// Records that a connection has closed. An address that this node had dialled is dialled
     /// again.
     pub(crate) fn closed(&mut self, connection: ConnectionId, now: Now, rng: &mut SmallRng) {

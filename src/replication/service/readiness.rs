@@ -3,6 +3,11 @@
 //! A node that starts first catches up with its peers. Otherwise it would show counts that lack
 //! writes, and count in key incarnations that have expired on other nodes. It waits for as long as
 //! it makes progress. One that can reach no peer serves what it has.
+//!
+//! A *new* node has started without data, and has not joined its cluster yet. While peers refuse
+//! it, it serves no client, because the cluster's data exists elsewhere. While it merely reaches
+//! nobody, it may be the first node of a cluster. It then serves clients, but is *isolated*, so
+//! that probes keep clients away.
 
 use super::catch_up::Estimator;
 use crate::caller::Now;
@@ -26,7 +31,9 @@ const CURRENT_MS: u64 = 1_000;
 #[derive(Debug, Default)]
 pub struct Readiness {
     is_ready: AtomicBool,
+    is_isolated: AtomicBool,
     catch_up: Mutex<Option<CatchUp>>,
+    refusal: Mutex<Option<String>>,
 }
 
 impl Readiness {
@@ -39,6 +46,16 @@ impl Readiness {
     /// How far a node that refuses clients has come; `None` until it knows of anything to fetch.
     pub fn catch_up(&self) -> Option<CatchUp> {
         *self.catch_up.lock()
+    }
+
+    /// Whether this node is new, and has the data of no peer.
+    pub fn is_isolated(&self) -> bool {
+        self.is_isolated.load(Ordering::Relaxed)
+    }
+
+    /// Why a new node cannot join its cluster, and therefore refuses clients.
+    pub fn refusal(&self) -> Option<String> {
+        self.refusal.lock().clone()
     }
 }
 
@@ -80,6 +97,10 @@ pub(crate) struct Gate {
     is_held: bool,
     /// The reason for which the gate would have opened while it was held.
     held_reason: Option<&'static str>,
+    /// Whether the node has started without data, and has not joined its cluster yet.
+    is_new: bool,
+    /// Whether the gate stays closed because a peer refuses this new node.
+    is_refused: bool,
 }
 
 impl Gate {
@@ -167,6 +188,37 @@ impl Gate {
             wait.progress_ms.max(if is_pulling { now.mono_ms } else { wait.gained_ms });
     }
 
+    /// Whether the node has yet to join its cluster for the first time.
+    pub(crate) fn is_new(&self) -> bool {
+        self.is_new
+    }
+
+    /// Records whether the node is new, and whether it lacks the data of all its peers.
+    pub(crate) fn set_new(&mut self, is_new: bool, is_isolated: bool) {
+        self.is_new = is_new;
+        self.published.is_isolated.store(is_isolated, Ordering::Relaxed);
+    }
+
+    /// Refuses clients until [`Gate::end_refusal`], because a peer refuses this new node.
+    pub(crate) fn refuse(&mut self, reason: String, now: Now) {
+        if !std::mem::replace(&mut self.is_refused, true) {
+            tracing::warn!("This new node refuses clients until it has joined: {reason}");
+        }
+        *self.published.refusal.lock() = Some(reason);
+        if self.is_open() {
+            self.close(LocalData::Lacking, now);
+        }
+    }
+
+    /// Ends [`Gate::refuse`]. The wait for the data of the peers begins now.
+    pub(crate) fn end_refusal(&mut self, now: Now) {
+        if std::mem::take(&mut self.is_refused) {
+            *self.published.refusal.lock() = None;
+            self.held_reason = None;
+            self.note_progress(now.mono_ms);
+        }
+    }
+
     /// Keeps the gate closed until [`Gate::release`]. A node does this while it asks the members
     /// whether it may continue in its epoch, because until then it must not write.
     pub(crate) fn hold(&mut self) {
@@ -181,8 +233,12 @@ impl Gate {
         }
     }
 
-    /// Starts serving clients, unless the gate is held. `why` is for the log.
+    /// Starts serving clients, unless the gate is held or the node is refused. `why` is for the
+    /// log.
     pub(crate) fn open(&mut self, why: &'static str) {
+        if self.is_refused {
+            return;
+        }
         if self.is_held {
             self.held_reason = Some(why);
         } else if let Some(wait) = self.wait.take() {

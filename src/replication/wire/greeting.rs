@@ -101,6 +101,10 @@ pub enum PeerRefusal {
         "it has come and gone without catching up, and is admitted once it has run for longer (cluster-garbage-budget)"
     )]
     OnProbation,
+    #[error("the nodes have different values of tls-cluster")]
+    Tls,
+    #[error("in protected mode, nodes of other machines need a cluster-secret")]
+    Protected,
 }
 
 /// The answer to a removed node while members are away. `refusal` ignores these members. The node

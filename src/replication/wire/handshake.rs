@@ -8,6 +8,8 @@
 //! | acceptor | Welcome | the acceptor's greeting and the batch to resume after, authenticated |
 //! | or acceptor | Refusal | the reason, authenticated unless the secrets differ |
 //!
+//! An acceptor that takes no handshake on a connection sends [`turn_away`] instead of a Challenge.
+//!
 //! A node that forwards the commands of its clients opens a forwarding *link* instead. A *session*
 //! serves the same purpose for one client (see `compat` in the crate `peer`). A node that is too
 //! busy for heartbeats opens a connection for keepalives. One that cannot reach a member asks a
@@ -185,6 +187,13 @@ impl<P: DialPurpose> HandshakeClient<P> {
         self,
         frame: &PeerFrame,
     ) -> Result<(Challenged, EncodedFrame), HandshakeError> {
+        // Anybody can send this frame, so it must not have a reason on which the engine acts.
+        if frame.kind == kind::REFUSAL
+            && let Ok(refusal @ (PeerRefusal::Tls | PeerRefusal::Protected)) =
+                postcard::from_bytes(&frame.payload)
+        {
+            return Err(HandshakeError::Refused(refusal));
+        }
         let acceptor = read_opening(kind::CHALLENGE, frame)?;
         let exchange = Authenticator { secret: self.secret, dialler: self.nonce, acceptor };
         let proof = exchange.prove(self.purpose.kind(), &self.purpose);
@@ -329,6 +338,13 @@ impl Proven {
     pub fn refusal(&self, refusal: &PeerRefusal) -> EncodedFrame {
         self.exchange.prove(kind::REFUSAL, refusal)
     }
+}
+
+/// Tells a dialler why its connection gets no handshake. Otherwise it would take the closed
+/// connection for a proxy without a node behind it.
+pub fn turn_away(refusal: &PeerRefusal) -> EncodedFrame {
+    // Serialising plain structures into memory cannot fail.
+    EncodedFrame::new(kind::REFUSAL, postcard::to_stdvec(refusal).unwrap_or_default())
 }
 
 /// Why an acceptor rejects a dialler, and the frame to send before it closes the connection.

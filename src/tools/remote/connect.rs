@@ -37,15 +37,25 @@ pub(crate) fn connect_for_info(login: &Login) -> Result<Client, RemoteError> {
     Ok(log_in(login, &[b"INFO", b"cluster"])?.0)
 }
 
-/// Verifies that a server is running, serves clients, and can write to its disk.
+/// Verifies that a server is running, serves clients, has joined its cluster, and can write to its disk.
 ///
 /// # Errors
 /// See [`connect`]. A server that refuses writes because its disk fails is an error here, too. One
 /// whose memory is full is not: this check may decide about a restart, which would not help.
 pub fn ping(login: &Login) -> Result<(), RemoteError> {
-    match log_in(login, &[b"PING"])? {
-        (_, None) => Ok(()),
-        (_, Some(reason)) => Err(RemoteError::NoWrites { target: login.target.clone(), reason }),
+    let (mut client, no_writes) = log_in(login, &[b"PING"])?;
+    let target = login.target.clone();
+    if let Some(reason) = no_writes {
+        return Err(RemoteError::NoWrites { target, reason });
+    }
+    // A user who may not run INFO learns no more than PING has said.
+    match client.call(&["INFO", "replication"]) {
+        Ok(Reply::Bulk(info)) if String::from_utf8_lossy(&info).contains("\nisolated:1\r") => {
+            let reason = "this new node has not reached its cluster yet".to_owned();
+            Err(RemoteError::NotJoined { target, reason })
+        }
+        Ok(_) => Ok(()),
+        Err(error) => Err(RemoteError::NoAnswer { target, error }),
     }
 }
 
@@ -115,7 +125,12 @@ fn needs_certificate(error: &io::Error) -> bool {
 
 fn refused(target: ServerAddress, reason: String) -> RemoteError {
     match ErrorCode::of(&reason) {
-        Some(ErrorCode::Loading) => RemoteError::Loading(target),
+        Some(ErrorCode::Loading) => match reason.split_once(": cannot join ") {
+            Some((_, rest)) => {
+                RemoteError::NotJoined { target, reason: format!("it cannot join {rest}") }
+            }
+            None => RemoteError::Loading(target),
+        },
         Some(ErrorCode::NoAuth) => RemoteError::NoPassword(target),
         _ => RemoteError::Login { target, reason },
     }

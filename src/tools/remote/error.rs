@@ -22,6 +22,8 @@ pub enum RemoteError {
     NoRedisPassword(ServerAddress),
     #[error("{0} is loading its data and serves clients when that is done")]
     Loading(ServerAddress),
+    #[error("{target} is not ready: {reason}")]
+    NotJoined { target: ServerAddress, reason: String },
     #[error(
         "{0} needs a password: give it by --pass (for a user also --user), or by the variable REDISCLI_AUTH"
     )]

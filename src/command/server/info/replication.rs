@@ -30,6 +30,7 @@ pub(crate) fn replication(node: &Node, report: &mut InfoReport) {
         let status = cluster.status(&node.keyspace);
         write(&status, node.config().cluster_clocks.warning_ms.into(), report);
         write_primary(&status, node.config().needs_primary(), report);
+        report.field("isolated", node.is_isolated());
         if let Some(catch_up) = node.catch_up() {
             report.field("catch_up_percent", u64::from(catch_up.percent));
             catch_up.left_s.inspect(|left_s| report.field("catch_up_seconds_left", *left_s));

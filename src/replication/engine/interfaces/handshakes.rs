@@ -49,6 +49,22 @@ impl Handshakes<'_> {
         self.engine.gate.note_contact();
     }
 
+    /// Records that this node has never joined its cluster (see `service::readiness`).
+    pub fn mark_new(&mut self) {
+        self.engine.gate.set_new(true, true);
+    }
+
+    /// Whether this node has yet to join its cluster for the first time.
+    pub fn is_new(&self) -> bool {
+        self.engine.gate.is_new()
+    }
+
+    /// Records why a node that answers at an address does not connect with this one. `None` means
+    /// that no node has answered.
+    pub fn set_refusal(&mut self, address: &str, refusal: Option<String>) {
+        self.engine.peers.set_refusal(address, refusal);
+    }
+
     /// This node's greeting, for the handshake of its next connection.
     pub fn greeting(&mut self) -> Greeting {
         let engine = &mut *self.engine;
@@ -157,6 +173,9 @@ impl Handshakes<'_> {
             Some(PeerRefusal::Myself) => self.engine.peers.remove_address(address),
             // The peers run, so this node need not serve its old data.
             Some(PeerRefusal::OnProbation) => self.engine.gate.note_progress(now.mono_ms),
+            Some(PeerRefusal::NotReady | PeerRefusal::Superseded) if self.is_new() => {
+                self.engine.gate.note_progress(now.mono_ms);
+            }
             Some(PeerRefusal::Outdated) => self.engine.mark_outdated(address, now),
             Some(PeerRefusal::Removed(refusal)) => {
                 self.engine.rejoin_if_possible(keyspace, address, &refusal, &[], now);
