@@ -45,7 +45,7 @@ pub use cluster::directory::{Listing, Listings, Preference, Presence};
 pub use cluster::meetings::Met;
 pub use cluster::outcomes::OutcomeRelay;
 pub use cluster::role::reported_primary;
-pub use cluster::sentinel::SentinelState;
+pub use cluster::sentinel::{SentinelState, is_sentinel_event};
 pub use disk::Disk;
 pub(crate) use disk::DiskStats;
 pub use disk::snapshots::Snapshots;

@@ -4,7 +4,7 @@
 
 use super::shared::{PeerConnection, PeerContext};
 use super::wire::ConnectionError;
-use headcount_node::Space;
+use headcount_node::{Space, is_sentinel_event};
 use headcount_replication::message::KIND_POSTS;
 use headcount_replication::{EncodedFrame, InputFault, Post, SingleServerPacket};
 use std::sync::atomic::Ordering::Relaxed;
@@ -54,7 +54,8 @@ pub(crate) fn receive(connection: &PeerConnection, payload: &[u8]) -> Result<(),
 pub(crate) fn deliver(shared: &PeerContext, payload: &[u8]) -> Result<(), ConnectionError> {
     let posts = Post::read_all(payload).map_err(|malformed| InputFault::Malformed(malformed.0))?;
     shared.cluster.posts.received.fetch_add(posts.len() as u64, Relaxed);
-    for post in posts {
+    // No node sends its own Sentinel events to peers, so such a message is from a client.
+    for post in posts.into_iter().filter(|post| !is_sentinel_event(post.channel)) {
         let space = if post.is_sharded { Space::ShardChannels } else { Space::Channels };
         shared.node.publish_here(space, post.channel, post.payload);
     }

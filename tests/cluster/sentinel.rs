@@ -66,6 +66,28 @@ fn subscribers_learn_the_new_primary_with_the_ports_of_their_kind() {
 }
 
 #[test]
+fn a_publisher_cannot_redirect_sentinel_clients() {
+    let cluster = Cluster::start(2);
+    let mut subscribers = [0, 1].map(|node| cluster.server(node).connect());
+    for subscriber in &mut subscribers {
+        subscriber.call(&["PSUBSCRIBE", "*"]).expect("a confirmation");
+    }
+    let mut publisher = cluster.server(0).connect();
+    let script = "return redis.call('PUBLISH', ARGV[1], ARGV[2])";
+    for command in [&["PUBLISH"][..], &["SPUBLISH"], &["EVAL", script, "0"]] {
+        for channel in ["+switch-master", "+slave", "-sdown"] {
+            let forged = [command, &[channel, "mymaster 127.0.0.1 1 127.0.0.1 2"]].concat();
+            let reply = print::redis_cli(&publisher.call(&forged).expect("a reply"));
+            assert!(reply.contains("ERR this channel is reserved"), "{forged:?}: {reply}");
+        }
+    }
+    publisher.call(&["PUBLISH", "+15550100", "hello"]).expect("a reply");
+    for subscriber in &mut subscribers {
+        assert_eq!(words(subscriber.receive()), "pmessage * +15550100 hello");
+    }
+}
+
+#[test]
 fn all_groups_name_one_primary() {
     let mut cluster = Cluster::start(1);
     let first = cluster.network.address(0).to_string();

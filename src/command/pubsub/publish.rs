@@ -3,7 +3,10 @@
 use super::{ALWAYS, BASE, SHARD_CHANNEL};
 use crate::table::{ChannelSpec, Command, Flags, KeyPositions};
 use crate::{Call, CommandError};
-use headcount_node::Space;
+use headcount_node::{Space, is_sentinel_event};
+
+const RESERVED: CommandError =
+    CommandError::fixed("ERR this channel is reserved for the events of Sentinel");
 
 pub(crate) const PUBLISH: Command = Command {
     name: "publish",
@@ -34,6 +37,9 @@ pub(crate) const SPUBLISH: Command = Command {
 /// Replies with the number of receivers on this node, as a node of a Redis cluster does, or on
 /// all nodes under `single-server-view`.
 fn publish(call: &mut Call<'_, '_>, space: Space) -> Result<(), CommandError> {
+    if is_sentinel_event(&call.args[1]) {
+        return Err(RESERVED);
+    }
     let heard = call.node.publish(space, &call.args[1], &call.args[2]);
     call.reply.integer(heard as i64);
     Ok(())

@@ -13,6 +13,37 @@ const NAMES_MAX: usize = 64;
 /// Maximum length of a name that is remembered.
 const NAME_MAX_BYTES: usize = 256;
 
+/// The events on which Sentinel clients change their server, or ask for the servers again.
+const EVENTS: &[&[u8]] = &[
+    b"+switch-master",
+    b"+redirect-to-master",
+    b"+reset-master",
+    b"+slave",
+    b"+sentinel",
+    b"-dup-sentinel",
+    b"+sdown",
+    b"-sdown",
+    b"+odown",
+    b"-odown",
+    b"+reboot",
+    b"+role-change",
+    b"-role-change",
+    b"+convert-to-slave",
+    b"+fix-slave-config",
+    b"+slave-reconf-done",
+    b"+elected-leader",
+    b"+promoted-slave",
+    b"+failover-end",
+    b"+failover-end-for-timeout",
+];
+
+/// Whether a channel has the name of a Sentinel event. Sentinel clients trust its messages, so no
+/// client may publish on it.
+pub fn is_sentinel_event(channel: &[u8]) -> bool {
+    matches!(channel.first(), Some(b'+' | b'-'))
+        && EVENTS.iter().any(|event| event.eq_ignore_ascii_case(channel))
+}
+
 /// The state behind SENTINEL MASTERS and `+switch-master`.
 #[derive(Default)]
 pub struct SentinelState {
