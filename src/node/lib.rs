@@ -153,7 +153,8 @@ pub struct Node {
     pub save_rdb: Option<SaveRdb>,
     /// Whether the last scheduled backup has failed.
     pub has_backup_failed: AtomicBool,
-    /// Whether the data files of another server are still being imported at the start.
+    /// Whether the start still imports the data files of another server, or searches the data for
+    /// keys that a new `linearizable-prefix` would hide.
     pub is_importing: AtomicBool,
     /// Whether timers neither remove keys nor close clients (DEBUG PAUSE-CRON).
     pub are_timers_paused: AtomicBool,
@@ -289,7 +290,13 @@ impl Node {
     /// `-LOADING` until then.
     #[inline]
     pub fn is_loading(&self) -> bool {
-        self.is_reading()
+        self.is_importing.load(Relaxed) || self.lacks_data()
+    }
+
+    /// Whether the data of this node's disk, or that of its peers, has yet to arrive.
+    #[inline]
+    pub fn lacks_data(&self) -> bool {
+        self.disk().is_some_and(|disk| disk.is_loading())
             || self.cluster.as_ref().is_some_and(|cluster| !cluster.readiness.is_ready())
     }
 
@@ -312,7 +319,8 @@ impl Node {
     /// Whether the data is still being read from the disk, or imported.
     #[inline]
     pub fn is_reading(&self) -> bool {
-        self.is_importing.load(Relaxed) || self.disk().is_some_and(|disk| disk.is_loading())
+        self.is_importing.load(Relaxed) && self.cluster.is_none()
+            || self.disk().is_some_and(|disk| disk.is_loading())
     }
 
     /// Calls `Evictor::make_room`, without counting the records that wait for the disk.

@@ -116,7 +116,7 @@ async fn control(
     node.tls.load(&config)?;
     let listeners = Listeners::bind(&config)?;
     let pidfile = config.process.pidfile.clone().map(PidFile::write);
-    let consensus = ConsensusThread::start(&config, node.consensus.as_ref(), &peer_address(node))?;
+    let consensus = ConsensusThread::start(node, &peer_address(node))?;
     let (connector, internal) = InternalConnector::new();
     let peers = PeerThread::start(node, connector.clone())?;
     let disk_thread = Arc::new(Mutex::new(DiskThread::start(node, files)?));

@@ -63,8 +63,9 @@ impl Threads {
         }
         let shared = node.clone();
         let is_script_over = end_by(by, "a script", move || script_thread.stop(&shared)).is_some();
-        let is_agreed = consensus
-            .is_none_or(|it| end_by(by, "linearizable keys", || it.stop()).unwrap_or(false));
+        let agreed = consensus.map_or(Ok(true), |it| {
+            end_by(by, "linearizable keys", || it.stop()).unwrap_or(Ok(false))
+        });
         // Peers end after the clients, so that they receive all acknowledged writes.
         if let Some(peers) = peers {
             let ended = end_by(by + PeerThread::time_to_stop(node), "peers", || peers.stop());
@@ -80,6 +81,7 @@ impl Threads {
             false => end_by(Instant::now() + PATIENCE_WITH_LOG, "the log", || disk_thread.stop())
                 .unwrap_or(false),
         });
+        let is_agreed = agreed?;
         match node.disk().and_then(|disk| disk.loading_error()) {
             Some(why) => Err(ServeError::LoadGuard(why)),
             None if !is_written || !is_agreed => Err(ServeError::NotWritten),

@@ -4,6 +4,7 @@ mod backups;
 mod changes;
 mod clients;
 mod limits;
+mod prefixes;
 mod quotas;
 mod refusals;
 mod repairs;

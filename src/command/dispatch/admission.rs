@@ -78,10 +78,10 @@ impl Batch<'_, '_> {
             let context = permission::context(session);
             permission::permit(self.node, session.caller(), request, context, self.now_ms)?;
         }
-        let consensus = self.node.consensus.as_ref();
-        let refused =
-            consensus.and_then(|consensus| linearizable::refusal(consensus, session, request));
-        refused.map_or(Ok(()), Err)
+        match self.node.consensus {
+            None => Ok(()),
+            Some(_) => linearizable::permit(self.node, session, request, self.now_ms),
+        }
     }
 }
 

@@ -12,7 +12,10 @@ impl Batch<'_, '_> {
     /// Whether a command has a linearizable key.
     pub(super) fn is_linearizable(&self, request: &ResolvedRequest<'_>) -> bool {
         let consensus = self.node.consensus.as_ref();
-        consensus.is_some_and(|consensus| linearizable::prefix(consensus, request).is_some())
+        consensus.is_some_and(|consensus| {
+            linearizable::prefix(consensus, request).is_some()
+                && !linearizable::renames_out(consensus, request)
+        })
     }
 
     /// Whether the command must wait for the replies to earlier commands on linearizable keys,

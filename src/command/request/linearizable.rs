@@ -8,6 +8,7 @@ use crate::session::Session;
 use crate::shared::linearizable_command::{
     LinearizableCommand, LinearizableRequest, ReplyShape, integers,
 };
+use crate::shared::script_refusals::busy;
 use crate::table::Reach;
 use crate::{After, Args, CommandError, ResolvedRequest};
 use headcount_base::Name;
@@ -15,8 +16,11 @@ use headcount_node::{Consensus, Node, ThreadStats};
 use headcount_paxos::Outcome;
 use headcount_paxos::operation::{Operation, Request};
 use headcount_resp::{KnownError, ReplyWriter};
+use headcount_store::{KeyRef, Mode};
 
 const ONLY_DB_0: &str = "ERR linearizable keys are in database 0";
+const ORDINARY_KEY: &str = "ERR an ordinary key has this linearizable name, because it was written \
+    without linearizable-prefix. RENAME it to a name without the prefix, and then SET the value";
 
 /// Commands of one connection that wait for their outcomes, in order.
 #[derive(Default)]
@@ -135,6 +139,37 @@ pub(crate) fn prefix<'e>(
     request: &ResolvedRequest<'_>,
 ) -> Option<&'e [u8]> {
     request.keys().find_map(|name| consensus.prefix_of(name))
+}
+
+/// Whether the request gives an ordinary key a name that is not linearizable.
+pub(crate) fn renames_out(consensus: &Consensus, request: &ResolvedRequest<'_>) -> bool {
+    request.entry.command.name == "rename" && consensus.prefix_of(&request.args[2]).is_none()
+}
+
+/// Checks a client's request, like [`refusal`]. A peer that runs without the prefix may have
+/// written an ordinary key with a linearizable name. The request would not see its value, so only
+/// RENAME is allowed on such a key.
+pub(crate) fn permit(
+    node: &Node,
+    session: &Session,
+    request: &ResolvedRequest<'_>,
+    now_ms: u64,
+) -> Result<(), String> {
+    let Some(consensus) = &node.consensus else { return Ok(()) };
+    let is_checked =
+        |name: &&[u8]| consensus.prefix_of(name).is_some() && session.transaction.queue.is_none();
+    for name in request.keys().filter(is_checked) {
+        let key = KeyRef::new(session.db, name);
+        let keys = node.keyspace.try_open(key, Mode::Exclusive, now_ms);
+        if keys.ok_or_else(|| busy(node))?.exists(key) != Ok(true) {
+            continue;
+        }
+        return match renames_out(consensus, request) {
+            true => Ok(()),
+            false => Err(ORDINARY_KEY.to_owned()),
+        };
+    }
+    refusal(consensus, session, request).map_or(Ok(()), Err)
 }
 
 /// Returns the error for a command that is not allowed on linearizable keys, or `None` if it is
