@@ -3,7 +3,7 @@
 use super::{Args, CommandError, Session};
 use headcount_node::{Node, ThreadStats};
 use headcount_resp::ReplyWriter;
-use headcount_store::{KeyRef, Keys};
+use headcount_store::{KeyRef, Keys, Keyspace, Mode};
 
 /// One command being executed: its arguments, its locked keys, and where its reply goes.
 ///
@@ -75,5 +75,24 @@ impl<'c> Call<'c, '_> {
     pub(crate) fn integer(&self, index: usize) -> Result<i64, CommandError> {
         let text = self.args.get(index).ok_or(CommandError::SYNTAX)?;
         headcount_base::number::parse_i64(text).ok_or(CommandError::NOT_INTEGER)
+    }
+}
+
+/// Access to keys for the commands of [`Reach::Engine`](crate::table::Reach::Engine).
+impl<'k> Call<'_, 'k> {
+    /// Lets `read` look at a key, which is locked meanwhile unless the command's transaction or
+    /// script holds it.
+    pub(crate) fn with_key<R>(&mut self, key: KeyRef<'_>, read: impl FnOnce(&Keys<'_>) -> R) -> R {
+        match self.keys.is_of_script() {
+            true => self.keys.without_touching(read),
+            false => read(&self.node.keyspace.open(key, Mode::Exclusive, self.now_ms())),
+        }
+    }
+
+    /// Returns the keyspace for a change in which the engine locks any key and drains all writes.
+    /// Such a change would split a transaction or script, so it is refused there.
+    pub(crate) fn unlocked_keyspace(&self) -> Result<&'k Keyspace, CommandError> {
+        let nested = CommandError::fixed("ERR Command not allowed inside a transaction or script");
+        if self.keys.is_of_script() { Err(nested) } else { Ok(&self.node.keyspace) }
     }
 }

@@ -36,8 +36,9 @@ pub use locks::{Overrun, ScriptsBlocked};
 pub use scope::{Author, Keys, Mode, Scope, ScopeWatchers};
 pub use table::{
     Allowance, Amendment, CHUNK_KEYS, ChangeHistory, Claim, ClaimKind, Claims, Conflict,
-    CountedMemory, Digests, Expirer, Increment, Keyspace, ListedKey, Lookahead, MERGING_MS,
-    MINUTE_MS, MemoryUse, POP_RECORD_MS, PURGE_STEP, PopSource, PoppedElement, RECORD_HEAD_BYTES,
+    CountedMemory, Digests, Expirer, Increment, Keyspace, KeyspaceStats, ListedKey, Lookahead,
+    MERGING_MS, MINUTE_MS, MemoryUse, POP_RECORD_MS, PURGE_STEP, PopSource, PoppedElement,
+    RECORD_HEAD_BYTES,
     RecordingMemory, RecordingStatus, ServedTenure, SlotDropper, SlotSet, TokenRecord, TokenState,
     TokenUsage, Tokens, Watchers, use_few_shards,
 };

@@ -79,7 +79,6 @@ fn scripts_and_all_others_go_on() {
                                     keyspace.try_open(Scope::Script, Mode::Exclusive, START_MS)
                                 {
                                     keys.lock(Scope::All(&[2, 3]));
-                                    keys.unlock_all();
                                     keys.lock(&[key(0), key(1), key(2)]);
                                 }
                             }

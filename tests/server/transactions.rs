@@ -1,8 +1,10 @@
 //! MULTI and EXEC with other clients present: no client sees half of a transaction, and none waits
 //! for ever.
 
-use crate::support::{Server, against_both, print};
+use crate::support::{Server, against_both, free_port, print};
 use headcount_client::{Client, Reply};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 const ACCOUNTS: usize = 7;
 const CLIENTS: usize = 4;
@@ -195,4 +197,65 @@ fn who_watches_loses_no_update() {
     });
     let value = number(&call(&mut server.connect(), "GET n"));
     assert_eq!(value, (EACH * CLIENTS) as i64, "in {turns} turns");
+}
+
+/// Each of these commands asks the replication engine, whose lock comes before those of keys.
+#[test]
+fn dump_and_info_do_not_split_a_transaction_or_script() {
+    let port = free_port().to_string();
+    let server = Server::headcount(&["--cluster-port", &port, "--appendonly", "yes"]);
+    let (mut client, is_over) = (server.connect(), AtomicBool::new(false));
+    let commands =
+        ["DUMP n", "INFO everything", "COUNTER.INFO n", "CLUSTER INFO", "CONFIG SET hz 10"];
+    let mut splits = |command: &str| {
+        let replies = exec(&mut client, &["INCR n", command, "GET n"].map(str::to_owned));
+        assert!(!matches!(replies[1], Reply::Error(_)), "{command}: {replies:?}");
+        let script = "local n = redis.call('INCR', 'n') redis.pcall(unpack(ARGV)) \
+                      return redis.call('GET', 'n') - n";
+        let eval: Vec<&str> = ["EVAL", script, "0"].into_iter().chain(command.split(' ')).collect();
+        number(&replies[0]) != number(&replies[2])
+            || client.call(&eval).expect("a reply") != Reply::Integer(0)
+    };
+    let split = std::thread::scope(|scope| {
+        for mut other in [server.connect(), server.connect()] {
+            let is_over = &is_over;
+            scope.spawn(move || {
+                while !is_over.load(Relaxed) {
+                    call(&mut other, "INCR n");
+                }
+            });
+        }
+        let search = || commands.into_iter().cycle().take(200).find(|command| splits(command));
+        let split = catch_unwind(AssertUnwindSafe(search));
+        is_over.store(true, Relaxed);
+        split
+    });
+    assert_eq!(split.expect("replies"), None);
+}
+
+#[test]
+fn the_payload_of_a_transaction_has_its_writes_and_can_be_merged() {
+    let [source, target] =
+        [(); 2].map(|()| Server::headcount(&["--cluster-port", &free_port().to_string()]));
+    let replies =
+        exec(&mut source.connect(), &["INCRBY n 5", "DUMP n", "DEL n"].map(str::to_owned));
+    let Reply::Bulk(payload) = &replies[1] else { panic!("{replies:?}") };
+    let mut client = target.connect();
+    call(&mut client, "INCR n");
+    for _ in 0..2 {
+        let merged = client.call(&[&b"RESTORE"[..], b"n", b"0", payload, b"MERGE"]);
+        assert_eq!(merged.expect("a reply"), Reply::Simple(b"OK".to_vec()));
+    }
+    assert_eq!(number(&call(&mut client, "GET n")), 6);
+}
+
+#[test]
+fn commands_that_need_all_keys_unlocked_are_refused_in_a_transaction() {
+    let server = Server::headcount(&["--cluster-port", &free_port().to_string()]);
+    for command in ["CLUSTER RESET", "CLUSTER MIGRATION IMPORT 0 9", "CONFIG SET appendonly yes"] {
+        let replies = exec(&mut server.connect(), &["GET n", command].map(str::to_owned));
+        assert!(print::redis_cli(&replies[1]).contains("inside a transaction"), "{replies:?}");
+    }
+    let enabled = call(&mut server.connect(), "CONFIG SET appendonly yes");
+    assert_eq!(enabled, Reply::Simple(b"OK".to_vec()));
 }

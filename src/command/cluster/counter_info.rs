@@ -8,7 +8,7 @@ use headcount_base::decimal::Decimal;
 use headcount_base::{NodeId, UnixMs};
 use headcount_replication::CounterReport;
 use headcount_resp::ReplyWriter;
-use headcount_store::{AccessError, KeyRef, Kind, LimitReport, Mode};
+use headcount_store::{AccessError, KeyRef, Kind, LimitReport};
 
 pub(crate) const COUNTER_INFO: Command = Command {
     name: "counter.info",
@@ -25,8 +25,7 @@ pub(crate) const COUNTER_INFO: Command = Command {
     ..BASE
 };
 
-/// Implements COUNTER.INFO. The command runs without its key locked, because the replication
-/// engine must be locked before any key.
+/// Implements COUNTER.INFO.
 fn counter_info(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     if call.args.len() > 3 {
         return Err(CommandError::arity(COUNTER_INFO.name));
@@ -38,13 +37,10 @@ fn counter_info(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let report = match &call.node.cluster {
         Some(cluster) => {
             let engine = cluster.engine.lock();
-            engine.inspection().counter_report(
-                &call.node.keyspace,
-                key.db,
-                key.name,
-                field,
-                cluster.now(),
-            )
+            let state = call.with_key(key, |keys| keys.states().replicated(key));
+            let now = cluster.now();
+            state
+                .and_then(|it| engine.inspection().counter_report(it, key.db, key.name, field, now))
         }
         None => report_without_engine(call, key, field),
     };
@@ -59,7 +55,7 @@ fn counter_info(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 /// Writes the report of a limit. Returns false if the key has another type.
 fn limit_info(call: &mut Call<'_, '_>, key: KeyRef<'_>) -> Result<bool, CommandError> {
     let now_ms = call.now_ms();
-    let report = match call.node.keyspace.open(key, Mode::Exclusive, now_ms).limit_report(key) {
+    let report = match call.with_key(key, |keys| keys.limit_report(key)) {
         Err(AccessError::WrongType) => return Ok(false),
         report => report?,
     };
@@ -103,13 +99,12 @@ fn write_limit(
 
 /// Reports a counter on a node without a replication engine, which has neither peers nor a disk.
 fn report_without_engine(
-    call: &Call<'_, '_>,
+    call: &mut Call<'_, '_>,
     key: KeyRef<'_>,
     field: Option<&[u8]>,
 ) -> Option<CounterReport> {
     let now_ms = call.now_ms();
-    let keys = call.node.keyspace.open(key, Mode::Shared, now_ms);
-    let state = keys.states().whole(key)?;
+    let state = call.with_key(key, |keys| keys.states().whole(key))?;
     match field {
         None => CounterReport::of(&state, UnixMs::new(now_ms)),
         Some(field) => CounterReport::of_field(state, field, UnixMs::new(now_ms)),
@@ -117,10 +112,10 @@ fn report_without_engine(
 }
 
 /// Whether the key exists but has another type than the request expects.
-fn is_of_other_type(call: &Call<'_, '_>, key: KeyRef<'_>, field: Option<&[u8]>) -> bool {
+fn is_of_other_type(call: &mut Call<'_, '_>, key: KeyRef<'_>, field: Option<&[u8]>) -> bool {
     let wanted = if field.is_some() { Kind::Hash } else { Kind::String };
-    let keys = call.node.keyspace.open(key, Mode::Exclusive, call.now_ms());
-    keys.kind(key).is_ok_and(|kind| kind.is_some_and(|kind| kind != wanted))
+    call.with_key(key, |keys| keys.kind(key))
+        .is_ok_and(|kind| kind.is_some_and(|kind| kind != wanted))
 }
 
 fn write(reply: &mut ReplyWriter<'_>, report: &CounterReport) {

@@ -30,9 +30,8 @@ fn failover(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     }
     match status.roster.lacks_quorum {
         true if has(b"takeover") => {
-            let keyspace = &call.node.keyspace;
-            cluster(call)?
-                .change(keyspace, |engine, now| engine.failover().take_over(keyspace, now));
+            let keyspace = call.unlocked_keyspace()?;
+            cluster(call)?.change(|engine, now| engine.failover().take_over(keyspace, now));
             tracing::warn!("The connected nodes of this group are its only voters from now on");
             call.reply.ok();
             Ok(())

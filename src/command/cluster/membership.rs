@@ -48,8 +48,7 @@ fn meet(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let cluster = cluster(call)?;
     let address = address_to_dial(call.args)?;
     let outcome = cluster.meetings.wait_for(&address);
-    let is_dialled =
-        cluster.change(&call.node.keyspace, |engine, _| engine.administration().meet(address));
+    let is_dialled = cluster.change(|engine, _| engine.administration().meet(address));
     if !is_dialled || call.session.execution.in_exec {
         call.reply.ok();
         return Ok(());
@@ -90,7 +89,7 @@ fn forget(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     if node == status(call)?.node {
         return Err(CommandError::fixed("ERR I tried hard but I can't forget myself..."));
     }
-    if !cluster.change(&call.node.keyspace, |engine, _| engine.administration().forget(node)) {
+    if !cluster.change(|engine, _| engine.administration().forget(node)) {
         return Err(unknown());
     }
     call.reply.ok();
@@ -113,8 +112,8 @@ fn reset(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         let text = "ERR CLUSTER RESET can't be called with master nodes containing keys";
         return Err(CommandError::fixed(text));
     }
-    let keyspace = &call.node.keyspace;
-    cluster.change(keyspace, |engine, now| engine.administration().reset(keyspace, hard, now));
+    let keyspace = call.unlocked_keyspace()?;
+    cluster.change(|engine, now| engine.administration().reset(keyspace, hard, now));
     call.reply.ok();
     Ok(())
 }

@@ -63,8 +63,7 @@ const CLUSTER: Command = Command {
     ..BASE
 };
 
-/// Defaults for the rows of this family. These commands lock the replication engine, whose lock
-/// comes before those of keys, so none of them may hold a key.
+/// Defaults for the rows of this family. These commands lock the replication engine.
 const BASE: Command = Command {
     arity: -2,
     reach: Reach::Engine,
@@ -96,7 +95,7 @@ fn cluster<'c>(call: &Call<'c, '_>) -> Result<&'c Cluster, CommandError> {
 
 /// Returns the replication engine's status of this node and its peers.
 fn status(call: &Call<'_, '_>) -> Result<Status, CommandError> {
-    Ok(cluster(call)?.status(&call.node.keyspace))
+    Ok(cluster(call)?.status_without_keys())
 }
 
 fn gets_tls_ports(call: &Call<'_, '_>) -> bool {

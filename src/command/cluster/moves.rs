@@ -137,7 +137,7 @@ fn migrate(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 /// Moves slots to groups. Nothing moves if one of the requests is refused.
 fn assign(call: &Call<'_, '_>, requests: &[(SlotSet, &str)]) -> Result<(), CommandError> {
     let cluster = cluster(call)?;
-    let moved = cluster.assign_slots(&call.node.keyspace, requests);
+    let moved = cluster.assign_slots(call.unlocked_keyspace()?, requests);
     moved.map_err(|slot| CommandError::text(format!("ERR {slot}. Try again in a moment")))
 }
 

@@ -1,7 +1,7 @@
 //! CLUSTER KEYSLOT, COUNTKEYSINSLOT and GETKEYSINSLOT.
 
 use super::{BASE, cluster};
-use crate::table::{Command, Flags};
+use crate::table::{Command, Flags, Reach};
 use crate::{Call, CommandError};
 use headcount_base::{KEY_SLOTS, key_slot};
 
@@ -12,6 +12,7 @@ pub(crate) const KEYSLOT: Command = Command {
     summary: "Computes the slot to which a key name belongs.",
     complexity: "O(N) for a name of N bytes",
     syntax: "key",
+    reach: Reach::Keys,
     run: keyslot,
     ..BASE
 };

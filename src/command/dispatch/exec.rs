@@ -132,14 +132,9 @@ impl<'b> Batch<'b, '_> {
         self.reply_in_exec(session, out, |reply| reply.error(text));
     }
 
-    /// Runs the queued commands with all their keys locked throughout. Commands that lock the
-    /// replication engine may hold no key, so they split the queue into stretches that are atomic
-    /// each.
+    /// Runs the queued commands with all their keys locked throughout.
     fn run_queue(&mut self, queue: &Queue, session: &mut Session, out: &mut Vec<u8>) {
-        let together = |left: &Queued, right: &Queued| !left.asks_engine() && !right.asks_engine();
-        let mut stretches = queue.requests().chunk_by(together).peekable();
-        let first = stretches.peek().filter(|first| holds_keys(first)).copied();
-        let mut held = match self.open_first(queue, first, session) {
+        let mut keys = match self.open_queue(queue, session) {
             Ok(keys) => keys,
             Err(NotOpened::Changed) => {
                 return self.reply_in_exec(session, out, |reply| reply.null_array());
@@ -155,37 +150,20 @@ impl<'b> Batch<'b, '_> {
         self.reply_in_exec(session, out, |reply| reply.array(queue.requests().len()));
         session.execution.in_exec = true;
         let mut after = After::Nothing;
-        for stretch in stretches {
-            // A transaction that has begun must finish, so it waits for as long as a script holds
-            // its keys.
-            let opened = || open(&self.node.keyspace, queue, stretch, &[], self.now_ms);
-            let mut tries = std::iter::from_fn(|| Some(opened())).flatten();
-            let open = || tries.find(|keys| !keys.needs_purge());
-            let mut keys = held.take().or_else(|| holds_keys(stretch).then(open).flatten());
-            for request in stretch {
-                self.run_queued(request, queue.args(request), session, keys.as_mut(), out);
-                after.absorb(&mut session.after);
-            }
+        for request in queue.requests() {
+            self.run_queued(request, queue.args(request), session, Some(&mut keys), out);
+            after.absorb(&mut session.after);
         }
         session.execution.in_exec = false;
         session.after = after;
     }
 
-    /// Locks the keys of the first stretch, if it has any, and checks and clears the watched keys.
-    fn open_first(
-        &self,
-        queue: &Queue,
-        first: Option<&[Queued]>,
-        session: &mut Session,
-    ) -> Result<Option<Keys<'b>>, NotOpened> {
-        if first.is_none() && !session.watches() {
-            return Ok(None);
-        }
-        let requests = first.unwrap_or_default();
+    /// Locks the keys of the transaction, and checks and clears the watched keys.
+    fn open_queue(&self, queue: &Queue, session: &mut Session) -> Result<Keys<'b>, NotOpened> {
         let watched = session.take_watched();
         let keyspace = &self.node.keyspace;
         let opened = loop {
-            let opened = open(keyspace, queue, requests, &watched, self.now_ms);
+            let opened = open(keyspace, queue, &watched, self.now_ms);
             let is_here = || self.has_keys_of(queue, &watched, session);
             let opened = opened.filter(|keys| !keys.needs_purge() && is_here());
             if opened.is_some() || session.can_repeat() || keyspace.locks.is_held_up() {
@@ -198,7 +176,7 @@ impl<'b> Batch<'b, '_> {
             return Err(if is_held_up { NotOpened::HeldUp } else { NotOpened::Contended });
         };
         if watched.is_empty() {
-            return Ok(Some(keys));
+            return Ok(keys);
         }
         let watch = session.client.watch();
         let has_changed = watch.has_changed();
@@ -207,7 +185,7 @@ impl<'b> Batch<'b, '_> {
         if has_changed {
             return Err(NotOpened::Changed);
         }
-        Ok(first.is_some().then_some(keys))
+        Ok(keys)
     }
 
     fn reply_in_exec(
@@ -254,42 +232,39 @@ impl<'b> Batch<'b, '_> {
     }
 }
 
-fn holds_keys(stretch: &[Queued]) -> bool {
-    !stretch.iter().any(Queued::asks_engine)
-}
-
-/// Locks the keys of these requests and the watched keys, in one order. All locks are exclusive, so
+/// Locks the keys of the queued requests and the watched keys, in one order. All locks are exclusive, so
 /// that nobody sees a write of the transaction before its last command has run. The keys may turn
 /// out to be contended, as with [`Keyspace::try_open_once`].
 fn open<'k>(
     keyspace: &'k Keyspace,
     queue: &Queue,
-    requests: &[Queued],
     watched: &[WatchedKey],
     now_ms: u64,
 ) -> Option<Keys<'k>> {
+    let requests = queue.requests();
     let mut keys: SmallVec<[KeyRef<'_>; 16]> = watched.iter().map(WatchedKey::key).collect();
     let each_database = |request: &Queued| {
         let (request, args) = (*request, queue.args(request));
         queue.databases_of(&request).iter().map(move |db| (request, *db, args))
     };
-    let (mut is_wide, mut has_script) = (false, false);
+    let (mut is_wide, mut needs_script_lock) = (false, false);
     for (request, db, args) in requests.iter().flat_map(each_database) {
         let request = ResolvedRequest::with_hash(request.entry, args, request.hash);
         is_wide |= locking::is_wide(&request);
-        has_script |= request.entry.command.reach == Reach::Script;
+        // Only the holder of the script lock may take the engine's lock after those of keys.
+        needs_script_lock |= matches!(request.entry.command.reach, Reach::Script | Reach::Engine);
         match request.only_key(db) {
             Some((_, key)) => keys.push(key),
             None => keys.extend(locking::keys(keyspace, &request, db)),
         }
     }
-    if !is_wide && !has_script {
+    if !is_wide && !needs_script_lock {
         return keyspace.try_open_once(&*keys, Mode::Exclusive, now_ms);
     }
     let all_databases = requests.iter().flat_map(each_database);
     let named = all_databases.flat_map(|(_, db, args)| locking::databases_of(keyspace, db, args));
     let databases: Vec<u16> = named.chain(keys.iter().map(|key| key.db)).collect();
-    if has_script {
+    if needs_script_lock {
         let mut scope = keyspace.try_open(Scope::Script, Mode::Exclusive, now_ms)?;
         if is_wide {
             scope.lock(Scope::All(&databases));

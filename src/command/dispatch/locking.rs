@@ -44,7 +44,6 @@ pub(crate) fn lock(
     db: u16,
 ) {
     match request.entry.command.reach {
-        Reach::Engine => return held.unlock_all(),
         Reach::Script => return,
         _ if is_wide(request) => {
             held.lock(Scope::All(&databases_of(keyspace, db, request.args)));
@@ -58,6 +57,8 @@ pub(crate) fn lock(
 pub(crate) fn is_wide(request: &ResolvedRequest<'_>) -> bool {
     match request.entry.command.reach {
         Reach::Patterns => sort_options::has_patterns(request.args),
+        // INFO and CLUSTER count keys.
+        Reach::Engine => request.key_arguments.is_empty(),
         reach => reach.is_wide(),
     }
 }

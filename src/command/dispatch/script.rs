@@ -142,6 +142,7 @@ fn run_in(
     let ran = engine.run(code, (keys, arguments), &mut host, call.reply.protocol(), &mut reply);
     drop(run);
     let wrote = host.session.drains.wrote;
+    call.session.drains.dumped = call.session.drains.dumped.max(host.session.drains.dumped);
     call.session.drains.note_as_primary(host.session.drains.as_primary.get());
     // A request that declares keys of several slots has been counted already.
     if host.has_left_slot && keys.iter().all(|key| Some(key_slot(key)) == host.slot) {

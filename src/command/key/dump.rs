@@ -6,7 +6,7 @@ use crate::table::{Command, Flags, KeySpec, Reach, Route};
 use crate::{Call, CommandError};
 use headcount_base::UnixMs;
 use headcount_replication::Payload;
-use headcount_store::{EventClasses, Mode, Value};
+use headcount_store::{EventClasses, Keys, Mode, Value};
 
 pub(crate) const DUMP: Command = Command {
     name: "dump",
@@ -30,13 +30,11 @@ const BRIEF_BYTES: usize = 128 * 1024;
 /// Replies with the key in Redis's format, followed by its state, which has the contribution of
 /// each node.
 ///
-/// The engine's lock comes before those of keys, so this command runs without holding its key. The
-/// reply is delayed until the state would survive a crash. Otherwise the restarted node could count
-/// up to the payload's state again, and a later merge would take both contributions for one.
+/// The reply is delayed until the state would survive a crash. Otherwise the restarted node could
+/// count up to the payload's state again, and a later merge would take both contributions for one.
 fn dump(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let (keyspace, key, now_ms) = (&call.node.keyspace, call.key(1), call.now_ms());
-    let read = || {
-        let keys = keyspace.open(key, Mode::Exclusive, now_ms);
+    let read = |keys: &Keys<'_>| {
         if keys.exists(key).unwrap_or(false) { keys.states().replicated(key) } else { None }
     };
     check_disk(call)?;
@@ -48,13 +46,18 @@ fn dump(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         }
     }
     let payload = match call.node.engine() {
+        Some(cluster) if call.keys.is_of_script() => {
+            call.session.drains.dumped = cluster.progress.ticket();
+            let state = call.with_key(key, read);
+            state.map(|state| cluster.engine.lock().dump_held(keyspace, state, cluster.now()))
+        }
         Some(cluster) => {
             let mut engine = cluster.engine.lock();
-            let payload = engine.dump(keyspace, cluster.now(), read);
+            let payload = engine.dump(keyspace, cluster.now(), || call.with_key(key, read));
             call.session.drains.dumped = cluster.progress.begun();
             payload
         }
-        None => read().map(|state| Payload {
+        None => call.with_key(key, read).map(|state| Payload {
             read_ms: UnixMs::new(now_ms),
             state,
             ..Payload::default()

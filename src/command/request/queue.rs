@@ -39,11 +39,6 @@ pub(crate) struct Queued {
 }
 
 impl Queued {
-    /// Whether the command locks the replication engine, so that it may hold no key.
-    pub(crate) fn asks_engine(&self) -> bool {
-        self.entry.command.reach == Reach::Engine
-    }
-
     /// Whether the client's node has to run the command even if another group has the
     /// transaction's keys.
     pub(crate) fn stays_local(&self) -> bool {

@@ -255,7 +255,8 @@ pub enum Reach {
     /// RANDOMKEY).
     Browse,
     /// The replication engine, whose lock comes before those of keys. The command runs without any
-    /// key, and opens keys itself if it needs them (CLUSTER, INFO, DUMP).
+    /// key, and opens keys itself if it needs them (CLUSTER, INFO, DUMP). In a transaction or
+    /// script its keys are held, so it must not open any: see `Call::with_key`.
     Engine,
     /// Keys that a script accesses, which are locked as it reaches them (EVAL).
     Script,

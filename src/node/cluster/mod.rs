@@ -41,7 +41,8 @@ const REFUSALS_MAX: usize = 256;
 /// The replication engine, with the parts of its state that can be read without its lock.
 ///
 /// Locks are taken in this order: the script lock, the engine's, then those of shards. So a command
-/// that asks the engine must not hold a key (`Reach::Engine`).
+/// that asks the engine must not hold a key, unless it holds the script lock exclusively
+/// (`Reach::Engine`).
 pub struct Cluster {
     pub engine: Mutex<ReplicationEngine>,
     /// Which writes are confirmed and durable. WAIT reads this without the engine's lock.
@@ -130,17 +131,20 @@ impl Cluster {
         })
     }
 
-    /// Like [`Cluster::status`], but without the statistics that need the locks of keys. So a
-    /// caller that must not wait for a script can use it.
+    /// Like [`Cluster::status`], but the statistics that need the locks of keys are those that were
+    /// last read. So a caller that holds keys, or must not wait for a script, can use it.
     pub fn status_without_keys(&self) -> Status {
-        self.read_status(|engine| {
-            let status = engine.inspection().status_without_keys(self.now());
-            if let Some((noted, _)) = &mut *self.noted.lock() {
-                let Status { keys_waiting, tombstones_waiting, .. } = *noted;
-                *noted = Status { keys_waiting, tombstones_waiting, ..status.clone() };
-            }
-            status
-        })
+        self.read_status(|engine| self.renew_status(engine))
+    }
+
+    fn renew_status(&self, engine: &ReplicationEngine) -> Status {
+        let mut status = engine.inspection().status_without_keys(self.now());
+        if let Some((noted, _)) = &mut *self.noted.lock() {
+            status.keys_waiting = noted.keys_waiting;
+            status.tombstones_waiting = noted.tombstones_waiting;
+            noted.clone_from(&status);
+        }
+        status
     }
 
     fn read_status(&self, read: impl Fn(&ReplicationEngine) -> Status) -> Status {
@@ -184,14 +188,10 @@ impl Cluster {
 
     /// Applies a command's change to the engine. The status shows the change as soon as this
     /// returns.
-    pub fn change<R>(
-        &self,
-        keyspace: &Keyspace,
-        change: impl FnOnce(&mut ReplicationEngine, Now) -> R,
-    ) -> R {
+    pub fn change<R>(&self, change: impl FnOnce(&mut ReplicationEngine, Now) -> R) -> R {
         let (mut engine, now) = (self.engine.lock(), self.now());
         let changed = change(&mut engine, now);
-        *self.noted.lock() = Some((engine.inspection().status(keyspace, now), now.mono_ms));
+        self.renew_status(&engine);
         self.wake.notify_one();
         changed
     }
@@ -242,7 +242,7 @@ impl Cluster {
         keyspace: &Keyspace,
         requests: &[(SlotSet, &str)],
     ) -> Result<(), HandingOver> {
-        self.change(keyspace, |engine, now| {
+        self.change(|engine, now| {
             let check = |(slots, _): &(SlotSet, &str)| engine.inspection().slot_map().check(slots);
             requests.iter().try_for_each(check)?;
             for (slots, group) in requests {

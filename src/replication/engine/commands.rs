@@ -5,7 +5,7 @@ use super::{Departure, ReplicationEngine};
 use crate::caller::Now;
 use crate::peers::PeerState;
 use crate::settings::ReplicationSettings;
-use crate::wire::{KnownBatchLog, Payload, PayloadOrigin, vector};
+use crate::wire::{KnownBatchLog, Payload, PayloadOrigin, VersionVector, vector};
 use headcount_base::NodeId;
 use headcount_crdt::Key;
 use headcount_store::Keyspace;
@@ -63,13 +63,35 @@ impl ReplicationEngine {
         let holds = self.versions.holds().clone();
         let state = read()?;
         self.drain(keyspace, now);
+        Some(self.payload(state, holds, self.versions.may().clone(), now))
+    }
+
+    /// Builds the DUMP payload of a key that a transaction or script holds. Its writes must not be
+    /// drained before it ends, so `may` names the next batch, and that batch waits for the end.
+    pub fn dump_held(&mut self, keyspace: &Keyspace, state: Key, now: Now) -> Payload {
+        self.close_batch();
+        let mut may = self.versions.may().clone();
+        if keyspace.has_dirty() {
+            vector::raise(&mut may, self.me(), self.outbound.batch_log().last() + 1);
+            self.is_next_batch_named = true;
+        }
+        self.payload(state, self.versions.holds().clone(), may, now)
+    }
+
+    fn payload(
+        &mut self,
+        state: Key,
+        holds: VersionVector,
+        may: VersionVector,
+        now: Now,
+    ) -> Payload {
         if self.journal.is_some() && !self.durability().logs_all() {
             // If a crash loses writes that the backup has, the node must not continue in the same
             // epoch: restoring the backup would then hide its new counts.
             self.identity.set_open(true);
         }
         let met = self.view.members().map(|entry| (entry.node, entry.incarnation)).collect();
-        let origin = PayloadOrigin { may: vector::beyond(self.versions.may(), &holds), holds, met };
-        Some(Payload { read_ms: now.wall_ms, origin, state })
+        let origin = PayloadOrigin { may: vector::beyond(&may, &holds), holds, met };
+        Payload { read_ms: now.wall_ms, origin, state }
     }
 }

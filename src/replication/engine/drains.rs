@@ -48,7 +48,7 @@ impl ReplicationEngine {
     /// Replaces [`ReplicationEngine::flush`] while a script runs, and drains the shards that the
     /// script does not hold.
     pub fn flush_beside_script(&mut self, keyspace: &Keyspace, now: Now) {
-        if self.durability().is_under_back_pressure() {
+        if self.durability().is_under_back_pressure() || self.is_next_batch_named {
             return self.close_batch();
         }
         // This drain is never marked as finished, as dirty keys may be left. Clients wait for the
@@ -67,6 +67,7 @@ impl ReplicationEngine {
     /// Drains all dirty keys into the batch log.
     pub(super) fn drain(&mut self, keyspace: &Keyspace, now: Now) {
         self.note_unshared(keyspace);
+        self.is_next_batch_named = false;
         let drain = self.progress.begin();
         self.drain_to_batch_log(keyspace, DrainExtent::Whole, now);
         // The new batches contain the backup payloads that RESTORE has merged, so the upper bound

@@ -129,6 +129,8 @@ pub struct ReplicationEngine {
     staleness: Staleness,
     /// Whether collected tombstones wait to be archived for a removed node.
     is_archiving: bool,
+    /// Whether a payload of DUMP says that the next batch has all writes of the running script.
+    is_next_batch_named: bool,
     /// When the last step of FLUSHDB or FLUSHALL was taken.
     deleted_ms: MonoMs,
     notices: ServiceNotices,
@@ -189,6 +191,7 @@ impl ReplicationEngine {
             gate: Gate::closed(now),
             staleness: Staleness::default(),
             is_archiving: false,
+            is_next_batch_named: false,
             deleted_ms: MonoMs::ZERO,
             notices: ServiceNotices::default(),
             roles: Roles::default(),

@@ -136,9 +136,7 @@ async fn reclaim_missed(node: &Node, cluster: &Cluster, outcomes: &OutcomeRelay)
     let first = cluster.progress.ticket();
     let elements = {
         let _no_script = keyspace.try_open(Scope::Scan, Mode::Shared, now_ms.get())?;
-        cluster.change(keyspace, |engine, now| {
-            engine.failover().reclaim_pops(keyspace, &tickets, now)
-        })?
+        cluster.change(|engine, now| engine.failover().reclaim_pops(keyspace, &tickets, now))?
     };
     // Otherwise a successor may still have the records, and then gets the verdicts.
     (outcomes.since(cluster, first).await == QuorumOutcome::Confirmed).then_some(())?;

@@ -2,7 +2,7 @@
 
 use crate::forms::Entry;
 use crate::scope::Keys;
-use crate::table::{SHARDS_MAX, Shard};
+use crate::table::{KeyspaceStats, SHARDS_MAX, Shard};
 use headcount_base::hash::hash_name;
 use headcount_base::key_slot;
 use headcount_crdt::Kind;
@@ -52,6 +52,12 @@ impl Listing<'_, '_> {
             .rev()
             .map(|lock| self.keys.with_shard(lock, Shard::visible))
             .sum()
+    }
+
+    /// The statistics of all databases, for INFO.
+    pub fn stats(self) -> KeyspaceStats {
+        let keys = self.keys;
+        keys.keyspace.stats_by(keys.now_ms, &|lock, look| keys.with_shard(lock, look))
     }
 
     /// Whether a database holds no keys.

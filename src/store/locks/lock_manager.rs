@@ -16,7 +16,9 @@
 //! This cannot deadlock. While a script runs, any other holder of a shard is a command on that one
 //! key or a background step on that one shard. These wait only for the last locks of the order,
 //! which are released at once. So a script waits only for operations that make progress, and
-//! operations that wait for a script hold neither a shard nor the engine.
+//! operations that wait for a script hold neither a shard nor the engine. For the same reason a
+//! script may lock the engine while it holds shards, and so may a transaction that has taken the
+//! script lock.
 //!
 //! Scripts are atomic: commands on several keys, drains and merges do not run beside a script, and
 //! a command on one key either touches no shard of the script or waits for its end.
@@ -133,7 +135,8 @@ impl LockManager {
         self.runs_script.store(false, Ordering::Release);
     }
 
-    pub(crate) fn runs_script(&self) -> bool {
+    /// Whether a script or a transaction holds the script lock exclusively.
+    pub fn runs_script(&self) -> bool {
         self.runs_script.load(Ordering::Acquire)
     }
 

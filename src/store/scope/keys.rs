@@ -299,7 +299,7 @@ impl<'k> Keys<'k> {
 impl Drop for Keys<'_> {
     fn drop(&mut self) {
         if self.is_of_script() {
-            self.release_script(true);
+            self.release_script();
         }
         if self.trash.is_empty() {
             return;

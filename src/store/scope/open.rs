@@ -290,8 +290,7 @@ impl Keys<'_> {
         true
     }
 
-    /// Adds keys to the scope of a script. They stay locked until the script ends or calls
-    /// [`Keys::unlock_all`].
+    /// Adds keys to the scope of a script. They stay locked until the script ends.
     pub fn lock<'n>(&mut self, scope: impl Into<Scope<'n>>) {
         debug_assert!(self.is_of_script(), "others name their keys when they begin");
         let keyspace = self.keyspace;
@@ -322,21 +321,12 @@ impl Keys<'_> {
         locks.for_each(|lock| self.guards.add(self.keyspace, lock));
     }
 
-    /// Releases all keys of a script before a command that must hold none. The script is atomic
-    /// before and after that command, but not across it.
-    pub fn unlock_all(&mut self) {
-        self.release_script(false);
-    }
-
-    /// Releases the keys of a script. `is_last` means that the script has ended.
-    pub(crate) fn release_script(&mut self, is_last: bool) {
+    /// Releases the keys of a script that has ended.
+    pub(crate) fn release_script(&mut self) {
         let keyspace = self.keyspace;
         let _no_drain = keyspace.history.tracks_changes().then(|| keyspace.locks.lock_release());
         self.guards.release();
-        self.first_written = None;
-        if is_last {
-            keyspace.locks.end_script();
-        }
+        keyspace.locks.end_script();
     }
 
     /// As [`Keys::purge_expired`], but while expiry is paused an expired key stays in the table,

@@ -38,6 +38,9 @@ use parking_lot::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
+/// Lets a function look at the shard with a lock number.
+type WithShard<'a> = &'a dyn Fn(u32, &mut dyn FnMut(&Shard));
+
 type Shards = Box<[CachePadded<ShardLock>]>;
 
 /// A database that has been written to.
@@ -232,8 +235,13 @@ impl Keyspace {
 
     /// Statistics for INFO. Visits every shard, but only a sample of the keys.
     pub fn stats(&self, now_ms: u64) -> KeyspaceStats {
+        self.stats_by(now_ms, &|lock, look| look(&self.shard(lock).read()))
+    }
+
+    /// As [`Keyspace::stats`], for a caller that may hold shards.
+    pub(crate) fn stats_by(&self, now_ms: u64, with_shard: WithShard<'_>) -> KeyspaceStats {
         let load = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
-        let databases = (0..self.databases()).map(|db| self.database_stats(db, now_ms));
+        let databases = (0..self.databases()).map(|db| self.database_stats(db, now_ms, with_shard));
         KeyspaceStats {
             databases: databases.filter(|stats| stats.keys > 0).collect(),
             expired_keys: load(&self.counts.expired_keys),
@@ -273,11 +281,11 @@ impl Keyspace {
         self.claims.reset_conflicts();
     }
 
-    fn database_stats(&self, db: u16, now_ms: u64) -> DatabaseStats {
+    fn database_stats(&self, db: u16, now_ms: u64, with_shard: WithShard<'_>) -> DatabaseStats {
         const SAMPLE: usize = 1_000;
         let mut stats = DatabaseStats { db, ..DatabaseStats::default() };
         let (mut sampled, mut ttl_sum_ms) = (0u64, 0u64);
-        for shard in self.shards_to_count(db) {
+        let mut count = |shard: &Shard| {
             stats.keys += shard.visible();
             stats.with_deadline += shard.with_deadline();
             if sampled < SAMPLE as u64 && shard.with_deadline() > 0 {
@@ -290,7 +298,9 @@ impl Keyspace {
                         ttl_sum_ms.saturating_add(entry.expires_at_ms().saturating_sub(now_ms));
                 }
             }
-        }
+        };
+        // `Keyspace::shards_to_count` gives the reason for the order.
+        self.locks_of(db).rev().for_each(|lock| with_shard(lock, &mut count));
         stats.average_ttl_ms = ttl_sum_ms.checked_div(sampled).unwrap_or_default();
         stats
     }

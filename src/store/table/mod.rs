@@ -88,6 +88,7 @@ pub use shard_count::use_few_shards;
 pub(crate) use shard_count::{SHARDS_MAX, shard_count};
 pub(crate) use shard_lock::{RenewalGuard, ShardLock};
 pub use slots::{Digests, SlotSet};
+pub use stats::KeyspaceStats;
 pub(crate) use stats::RemovalCounts;
 pub(crate) use trim_marks::{TrimMarks, TrimTimes};
 pub use watched::Watchers;

@@ -16,7 +16,6 @@ pub use report::{InfoReport, InfoValue};
 use super::{ALWAYS, BASE};
 use crate::table::{Command, Flags, Reach};
 use crate::{After, Args, Call, CommandError};
-use headcount_node::Node;
 
 pub(crate) const INFO: Command = Command {
     name: "info",
@@ -38,33 +37,39 @@ struct Section {
     title: &'static str,
     /// Whether INFO without arguments includes the section.
     default: bool,
-    write: fn(&Node, &mut InfoReport),
+    write: fn(&Call<'_, '_>, &mut InfoReport),
 }
 
 const fn section(
     name: &'static str,
     title: &'static str,
     default: bool,
-    write: fn(&Node, &mut InfoReport),
+    write: fn(&Call<'_, '_>, &mut InfoReport),
 ) -> Section {
     Section { name, title, default, write }
 }
 
 /// All sections, in Redis's order.
 const SECTIONS: &[Section] = &[
-    section("server", "Server", true, sections::server),
-    section("clients", "Clients", true, sections::clients),
-    section("memory", "Memory", true, memory::memory),
-    section("persistence", "Persistence", true, persistence::persistence),
+    section("server", "Server", true, |call, to| sections::server(call.node, to)),
+    section("clients", "Clients", true, |call, to| sections::clients(call.node, to)),
+    section("memory", "Memory", true, |call, to| memory::memory(call.node, to)),
+    section("persistence", "Persistence", true, |call, to| persistence::persistence(call.node, to)),
     section("stats", "Stats", true, stats::stats),
     section("replication", "Replication", true, replication::replication),
-    section("linearizable", "Linearizable", true, linearizable::linearizable),
-    section("cpu", "CPU", true, sections::cpu),
+    section("linearizable", "Linearizable", true, |call, to| {
+        linearizable::linearizable(call.node, to)
+    }),
+    section("cpu", "CPU", true, |call, to| sections::cpu(call.node, to)),
     section("modules", "Modules", true, |_, _| {}),
-    section("commandstats", "Commandstats", false, commands::commandstats),
-    section("errorstats", "Errorstats", true, commands::errorstats),
-    section("latencystats", "Latencystats", false, commands::latencystats),
-    section("cluster", "Cluster", true, sections::cluster),
+    section("commandstats", "Commandstats", false, |call, to| {
+        commands::commandstats(call.node, to)
+    }),
+    section("errorstats", "Errorstats", true, |call, to| commands::errorstats(call.node, to)),
+    section("latencystats", "Latencystats", false, |call, to| {
+        commands::latencystats(call.node, to)
+    }),
+    section("cluster", "Cluster", true, |call, to| sections::cluster(call.node, to)),
     section("keyspace", "Keyspace", true, sections::keyspace),
 ];
 
@@ -73,7 +78,7 @@ fn info(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let mut report = InfoReport::default();
     for section in SECTIONS.iter().filter(|section| wanted(section, names)) {
         report.begin(section.title);
-        (section.write)(call.node, &mut report);
+        (section.write)(call, &mut report);
     }
     // Clients that parse all of INFO expect no JSON, so `all` and `everything` leave this out.
     if names.iter().any(|name| name.eq_ignore_ascii_case(b"health")) {

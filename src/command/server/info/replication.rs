@@ -1,6 +1,7 @@
 //! The section of INFO on replication: Redis's fields, then the state of each peer.
 
 use super::report::{InfoReport, InfoValue};
+use crate::Call;
 use crate::shared::cluster_members::ranges_text;
 use crate::shared::role::ReportedRole;
 use headcount_base::NodeId;
@@ -10,7 +11,8 @@ use headcount_store::ClaimKind;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// Writes the section.
-pub(crate) fn replication(node: &Node, report: &mut InfoReport) {
+pub(crate) fn replication(call: &Call<'_, '_>, report: &mut InfoReport) {
+    let node = call.node;
     write_role(node, report);
     report.field("master_failover_state", "no-failover");
     report.field("master_replid", node.run_id.clone());
@@ -27,7 +29,10 @@ pub(crate) fn replication(node: &Node, report: &mut InfoReport) {
         ],
     );
     if let Some(cluster) = &node.cluster {
-        let status = cluster.status(&node.keyspace);
+        let status = match call.keys.is_of_script() {
+            true => cluster.status_without_keys(),
+            false => cluster.status(&node.keyspace),
+        };
         write(&status, node.config().cluster_clocks.warning_ms.into(), report);
         write_primary(&status, node.config().needs_primary(), report);
         report.field("isolated", node.is_isolated());

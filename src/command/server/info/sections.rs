@@ -1,6 +1,7 @@
 //! The short sections of INFO.
 
 use super::report::{InfoReport, InfoValue};
+use crate::Call;
 use headcount_config::Config;
 use headcount_node::clients::flag;
 use headcount_node::{Node, REDIS_VERSION, clock};
@@ -101,8 +102,8 @@ pub(crate) fn cluster(node: &Node, report: &mut InfoReport) {
     report.field("cluster_enabled", node.config().cluster_member.redirects);
 }
 
-pub(crate) fn keyspace(node: &Node, report: &mut InfoReport) {
-    for database in &node.keyspace.stats(clock::unix_ms()).databases {
+pub(crate) fn keyspace(call: &Call<'_, '_>, report: &mut InfoReport) {
+    for database in &call.keys.listing().stats().databases {
         let parts = vec![
             ("keys", database.keys.into()),
             ("expires", database.with_deadline.into()),

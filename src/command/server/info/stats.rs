@@ -1,13 +1,16 @@
 //! The section of INFO with counters since the start.
 
 use super::report::InfoReport;
+use crate::Call;
 use headcount_acl::Reason;
-use headcount_node::{Node, Space, clock};
+use headcount_node::{Node, Space};
+use headcount_store::KeyspaceStats;
 use std::time::Instant;
 
-pub(crate) fn stats(node: &Node, report: &mut InfoReport) {
+pub(crate) fn stats(call: &Call<'_, '_>, report: &mut InfoReport) {
+    let node = call.node;
     traffic(node, report);
-    keys(node, report);
+    keys(node, &call.keys.listing().stats(), report);
     report.field("pubsub_channels", node.pubsub.count(Space::Channels));
     report.field("pubsub_patterns", node.pubsub.count(Space::Patterns));
     report.field("pubsubshard_channels", node.pubsub.count(Space::ShardChannels));
@@ -67,9 +70,8 @@ fn traffic(node: &Node, report: &mut InfoReport) {
     report.constant(0, &["sync_full", "sync_partial_ok", "sync_partial_err"]);
 }
 
-fn keys(node: &Node, report: &mut InfoReport) {
+fn keys(node: &Node, keyspace: &KeyspaceStats, report: &mut InfoReport) {
     let totals = node.stats.totals();
-    let keyspace = node.keyspace.stats(clock::unix_ms());
     let background = node.timer_stats.totals(Instant::now());
     report.field("expired_keys", keyspace.expired_keys);
     report.field("expired_subkeys", keyspace.expired_members);

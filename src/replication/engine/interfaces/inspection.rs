@@ -14,6 +14,7 @@ use crate::wire::HealthReport;
 use headcount_base::clock::MedianClock;
 use headcount_base::decimal::Decimal;
 use headcount_base::{Name, NodeId};
+use headcount_crdt::Key;
 use headcount_store::Keyspace;
 use std::collections::BTreeMap;
 
@@ -81,18 +82,17 @@ impl<'e> Inspection<'e> {
         }
     }
 
-    /// Builds the COUNTER.INFO report for a key or a hash field; `None` if that does not exist or
-    /// is not a counter.
+    /// Builds the COUNTER.INFO report for a key with this state, or for a field of it; `None` if
+    /// that is not a counter.
     pub fn counter_report(
         &self,
-        keyspace: &Keyspace,
+        state: Key,
         db: u16,
         name: &[u8],
         field: Option<&[u8]>,
         now: Now,
     ) -> Option<CounterReport> {
         let (me, batch_log) = (self.engine.me(), self.engine.outbound.batch_log());
-        let state = keyspace.states().get(db, name)?;
         let (own, report) = match field {
             None => (state.own(me), CounterReport::of(&state, now.wall_ms)),
             Some(field) => {
