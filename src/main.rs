@@ -41,7 +41,9 @@ fn main() -> ExitCode {
             // Unlike `eprintln!`, this does not panic when standard error is closed.
             let _ = writeln!(io::stderr(), "{error}");
             match error.downcast_ref() {
-                Some(RemoteError::Loading(_)) => ExitCode::from(LOADING),
+                Some(RemoteError::Loading(_) | RemoteError::NotJoined { .. }) => {
+                    ExitCode::from(LOADING)
+                }
                 _ => ExitCode::FAILURE,
             }
         }

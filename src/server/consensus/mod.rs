@@ -6,8 +6,8 @@ mod envelope_batch;
 mod hidden_keys;
 mod start;
 
-pub(crate) use start::{ConsensusError, ConsensusThread};
 pub use start::make_consensus;
+pub(crate) use start::{ConsensusError, ConsensusThread};
 
 use envelope_batch::EnvelopeBatch;
 use headcount_base::Name;

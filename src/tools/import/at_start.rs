@@ -44,6 +44,12 @@ pub enum StartImportError {
         marker.display()
     )]
     Interrupted { marker: PathBuf },
+    #[error(
+        "Cannot import {} on a server with linearizable-prefix. Start once without the prefix, which imports the file. \
+         Or set `import-redis-data no`, and run `headcount import`",
+        file.display()
+    )]
+    Linearizable { file: PathBuf },
     #[error("The imported data could not be saved; see the server's log")]
     NotSaved,
     #[error("Cannot start the import: {0}")]
@@ -84,6 +90,10 @@ impl StartImport {
         if let (Some(file), Some(why)) = (&source, reason_against(config)) {
             report_ignored(file, why);
             source = None;
+        } else if let Some(file) = &source
+            && !config.linearizable.prefixes.is_empty()
+        {
+            return Err(StartImportError::Linearizable { file: file.clone() });
         } else if source.is_none()
             && let Some(file) = source_in(started_in, config)
         {
@@ -214,8 +224,6 @@ fn source_in(folder: &Path, config: &Config) -> Option<PathBuf> {
 fn reason_against(config: &Config) -> Option<&'static str> {
     if config.cluster_port != 0 {
         Some("nodes of a cluster do not import by themselves; run the command for one of them")
-    } else if !config.linearizable.prefixes.is_empty() {
-        Some("this server has linearizable keys, which only clients can write")
     } else {
         (!config.redis_files.are_imported).then_some("import-redis-data is off")
     }
