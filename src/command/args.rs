@@ -38,6 +38,14 @@ impl<'a> Args<'a> {
         self.spans.is_empty()
     }
 
+    /// The length of the request, from its first argument to its last one.
+    pub(crate) fn bytes(&self) -> usize {
+        let ends = self.spans.first().zip(self.spans.last());
+        ends.map_or(0, |(first, last)| {
+            last.start.saturating_sub(first.start) as usize + last.len as usize
+        })
+    }
+
     pub fn get(&self, index: usize) -> Option<&'a [u8]> {
         self.spans.get(index).map(|span| span.slice(self.buffer))
     }

@@ -170,6 +170,8 @@ pub trait FullMembers: Members {
     fn causal_context(&self) -> CausalContext;
     /// The collection without any member or tombstone, and with another causal context.
     fn head_with(&self, context: &CausalContext) -> Collections;
+    /// The state or delta without any member or tombstone, but with its causal context.
+    fn only_head(&self) -> Collections;
     /// Looks at about `count` members, from a cursor on.
     fn search_foldable(&self, fold: &Fold, cursor: u64, count: usize) -> FoldSearch;
     /// Takes a step of a fold in a member, and returns whether that has changed it.

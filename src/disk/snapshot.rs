@@ -111,7 +111,13 @@ fn write(
             }
             keyspace.saver().save(db, part, |name, state, stable| {
                 if !saving.push(db, name, state, stable) {
-                    return Err(Failed::TooLarge);
+                    for part in Saving::parts(state) {
+                        saving
+                            .push(db, name, &part, stable)
+                            .then_some(())
+                            .ok_or(Failed::TooLarge)?;
+                        add_states(&mut writer, saving.take())?;
+                    }
                 }
                 let buffer_bytes = (BLOCK_COPIES * saving.bytes()) as u64;
                 disk.stats.snapshot_buffer_bytes.fetch_max(buffer_bytes, Relaxed);

@@ -10,6 +10,7 @@ use super::table::{Flags, Reach};
 use super::{After, Args, Call, CommandError, ReplyMode, ResolvedRequest, Session};
 use headcount_base::hash::hash_name;
 use headcount_node::{CachedConfig, Node, ThreadStats, clock};
+use headcount_replication::batch::WRITE_BYTES_MAX;
 use headcount_resp::{Protocol, ReplyWriter};
 use headcount_store::{KeyRef, Keys, Mode, Room};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -18,6 +19,9 @@ use stopwatch::{Stopwatch, alone};
 
 const MOVED_AWAY: CommandError =
     CommandError::fixed("UNAVAILABLE the keys have just moved to another node; nothing was done");
+const TOO_LARGE: CommandError = CommandError::fixed(
+    "ERR the write is too large to be stored: a command may have at most 768 MB",
+);
 const INTERNAL: &str =
     "ERR internal error: the command failed. Please report what the server's log says";
 
@@ -373,6 +377,9 @@ impl<'b, 'c> Batch<'b, 'c> {
         keys: &mut Keys<'b>,
     ) -> Result<(), CommandError> {
         let (command, args) = (request.entry.command, request.args);
+        if args.bytes() > WRITE_BYTES_MAX && command.flags.has(Flags::DENYOOM) {
+            return Err(TOO_LARGE);
+        }
         keys.author = session.author();
         let reply = ReplyWriter::new(out, session.protocol);
         let (node, thread_stats) = (self.node, self.thread_stats);

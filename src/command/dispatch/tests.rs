@@ -5,6 +5,7 @@ use headcount_base::{MonoMs, NodeId, Replica, UnixMs};
 use headcount_config::{Config, Permission};
 use headcount_node::{Cluster, NewClient};
 use headcount_replication::{Now, ReplicationEngine, ReplicationSettings};
+use headcount_resp::Span;
 use headcount_store::{ChangeHistory, Keyspace};
 use std::sync::Arc;
 use std::thread;
@@ -82,6 +83,24 @@ fn sort_leaves_out_expired_members_whatever_it_locks() {
         assert_eq!(run_at(NOW_MS + 10_000, &node, &mut session, &[sort]), "*1|$1|b|", "{sort}");
         run(&node, &mut session, &["SADDEX s 10 a"]);
     }
+}
+
+#[test]
+fn a_value_that_could_not_be_stored_is_refused() {
+    let mut connected = Connected::with(|config| config.proto_max.bulk_len_bytes = 2 << 30);
+    assert!(connected.run(&["SETRANGE k 1000000000 x"]).starts_with("-ERR string exceeds"));
+    // The system allocates no memory for pages that are never touched.
+    let mut buffer = vec![0; 1_000_000_005];
+    buffer[..5].copy_from_slice(b"HSETk");
+    let spans = [(0, 4), (4, 1), (5, 500_000_000), (500_000_005, 500_000_000)]
+        .map(|(start, len)| Span { start, len });
+    let Connected { node, session } = &mut connected;
+    let (thread_stats, mut config) = (node.stats.for_thread(), CachedConfig::default());
+    let (mut batch, mut out) = (Batch::new(node, &thread_stats, &mut config, NOW_MS), Vec::new());
+    batch.execute(Planned::default(), session, Args::new(&buffer, &spans), &mut out);
+    batch.finish();
+    assert!(out.starts_with(b"-ERR the write is too large"), "{}", out.escape_ascii());
+    assert_eq!(connected.run(&["EXISTS k"]), ":0|");
 }
 
 #[test]

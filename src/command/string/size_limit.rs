@@ -1,13 +1,15 @@
 //! The maximum length of strings.
 
 use crate::{Call, CommandError};
+use headcount_replication::batch::WRITE_BYTES_MAX;
 
 const TOO_LONG: CommandError =
     CommandError::fixed("ERR string exceeds maximum allowed size (proto-max-bulk-len)");
 
-/// Returns the maximum length of a string in bytes (`proto-max-bulk-len`).
+/// Returns the maximum length of a string in bytes: `proto-max-bulk-len`, unless so long a string
+/// could not be stored.
 pub(super) fn max_bytes(call: &Call<'_, '_>) -> u64 {
-    call.node.config().proto_max.bulk_len_bytes
+    call.node.config().proto_max.bulk_len_bytes.min(WRITE_BYTES_MAX as u64)
 }
 
 /// Checks that a string stays within the limit if `added` bytes are written at `offset`. Fails with

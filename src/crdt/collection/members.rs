@@ -133,6 +133,10 @@ impl<V: Value> FullMembers for Collection<V> {
         (part.known_len() > 0).then(|| Box::new(part).into())
     }
 
+    fn only_head(&self) -> Collections {
+        Box::new(Collection { tracking: self.tracking.clone(), ..self.without_members() }).into()
+    }
+
     fn causal_context(&self) -> CausalContext {
         Collection::causal_context(self)
     }

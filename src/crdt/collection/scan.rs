@@ -128,7 +128,7 @@ impl<V: Value> Collection<V> {
     ) -> MemberCursor {
         let mut dead = self.tombstones.records_from(from).peekable();
         while !scan.budget.is_spent() {
-            let mut end = self.members.block_end(from);
+            let mut end = self.members.step_end(from);
             while let Some(record) = dead.next_if(|it| u64::from(it.position) < end) {
                 scan.visit(part, record.name(), || record.decode().member);
                 if scan.budget.is_spent() {

@@ -2,6 +2,7 @@
 
 use super::Key;
 use crate::{Collections, Counter, Counting, Field, Hash, Incarnation, LocalContribution, Members};
+use crate::{MemberCursor, MemberScan, MemberVisitor, ScanBudget};
 use headcount_base::{Replica, Stamp};
 
 impl Key {
@@ -45,6 +46,30 @@ impl Key {
             })
         };
         Key { incarnations: self.incarnations.iter().filter_map(part).collect() }
+    }
+
+    /// Splits a state or delta into parts with about `bytes` of members each. Merging them in their
+    /// order has the effect of merging the whole. The causal context of a collection follows its
+    /// members, because a DEL in between would otherwise remove members that nobody has seen.
+    pub fn split(&self, bytes: usize) -> Vec<Key> {
+        let rest = self.without_collections(&|_| true);
+        let mut parts = Vec::from_iter((!rest.incarnations.is_empty()).then_some(rest));
+        for Incarnation { id, deadline, collections, .. } in &self.incarnations {
+            let key_of = |part| Key::single(*id, *deadline, Counter::default(), part);
+            for (_, members) in collections.each() {
+                let mut cursor = MemberCursor::Start;
+                while cursor != MemberCursor::End {
+                    let mut scan = MemberScan {
+                        cursor: &mut cursor,
+                        budget: &mut ScanBudget { members: usize::MAX, bytes: bytes.max(1) },
+                        visitor: MemberVisitor::Picks(&|_| true),
+                    };
+                    parts.extend(members.scan_known(&mut scan).map(key_of));
+                }
+                parts.push(key_of(members.only_head()));
+            }
+        }
+        parts
     }
 
     /// The state without some collections, and without the incarnations that have nothing else.

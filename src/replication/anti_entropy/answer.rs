@@ -3,12 +3,12 @@
 use super::recent_merges::{Lacked, RecentMerges};
 use crate::garbage::Collector;
 use crate::settings::PageSize;
-use crate::wire::batch::{AnswerKind, DbKey, Deltas, StatesHead};
+use crate::wire::batch::{AnswerKind, DbKey, Deltas, StatesHead, report_too_large};
 use crate::wire::message::{KIND_STATES, SyncReply};
 use crate::wire::transfer::LargeCollection;
 use crate::wire::{EncodedFrame, Marks, VersionVector};
 use headcount_base::{Name, NodeId, Stamp, UnixMs, key_slot};
-use headcount_crdt::Key;
+use headcount_crdt::{Delta, Key};
 use headcount_store::{CollectionId, Keyspace, LargeKey, SlotSet, is_hidden, once_tokens};
 use std::collections::HashSet;
 
@@ -50,14 +50,14 @@ pub(crate) struct AnswerContext<'a> {
 impl AnswerContext<'_> {
     /// Appends a state to an answer, unless it is withheld.
     fn push(&self, deltas: &mut Deltas, db: u16, name: &[u8], state: &Key) {
-        if !once_tokens::is_of_once(db, name)
-            || !state.has_record_of(
-                &|node| (self.withholds_tokens_of)(NodeId::new(node)),
-                self.now_ms.get(),
-            )
-        {
+        if !self.withholds(db, name, state) {
             deltas.push(db, name, state);
         }
+    }
+
+    fn withholds(&self, db: u16, name: &[u8], state: &Key) -> bool {
+        let is_withheld = |node| (self.withholds_tokens_of)(NodeId::new(node));
+        once_tokens::is_of_once(db, name) && state.has_record_of(&is_withheld, self.now_ms.get())
     }
 
     /// Whether the asking node keeps a key slot of a database. All nodes keep the hidden databases.
@@ -185,9 +185,18 @@ impl<'a> AnswerDraft<'a> {
     /// Adds the whole state of a key, if it exists.
     pub(super) fn add_whole(&mut self, db: u16, name: &[u8]) {
         let (known, first) = (self.known, self.deltas.count());
-        let is_large = self.add_if_large(db, name);
+        let mut is_large = self.add_if_large(db, name, known.page.small_max());
         if !is_large {
-            known.keyspace.states().read(db, name, |it| known.push(&mut self.deltas, db, name, it));
+            let mut fits = true;
+            known.keyspace.states().read(db, name, |it| {
+                fits &= known.withholds(db, name, it)
+                    || self.deltas.try_push(db, name, &Delta::Key(it));
+            });
+            // The size of a collection is estimated from a sample, which may miss its long members.
+            is_large = !fits && self.add_if_large(db, name, 0);
+            if !fits && !is_large {
+                report_too_large(db, name);
+            }
         }
         if self.lacked.contains((db, name)) {
             self.splits_commands |= is_large;
@@ -201,7 +210,7 @@ impl<'a> AnswerDraft<'a> {
         // A partial state of an atomically merged key could be half of what a command did.
         if self.lacked.contains((db, name)) {
             self.add_whole(db, name);
-        } else if !self.add_if_large(db, name)
+        } else if !self.add_if_large(db, name, self.known.page.small_max())
             && let Some(state) =
                 self.known.keyspace.states().tombstones_of(db, name, self.known.now_ms.get())
         {
@@ -216,16 +225,16 @@ impl<'a> AnswerDraft<'a> {
         self.splits_commands = true;
     }
 
-    /// Lists the large collections of a key, and adds the rest. Returns false if it has none.
-    fn add_if_large(&mut self, db: u16, name: &[u8]) -> bool {
+    /// Lists the collections of a key that are larger than `small_max` members, and adds the rest.
+    /// Returns false if it has none.
+    fn add_if_large(&mut self, db: u16, name: &[u8], small_max: usize) -> bool {
         self.lookups += 1;
-        let AnswerContext { keyspace, page, has_transfers, .. } = self.known;
+        let AnswerContext { keyspace, has_transfers, .. } = self.known;
         // Tokens are withheld as a whole. The set of repeated increments is never withheld.
         let may_be_withheld =
             once_tokens::is_of_once(db, name) && !once_tokens::is_derived(db, name);
         let is_paged = has_transfers && !may_be_withheld;
-        let large =
-            is_paged.then(|| keyspace.states().large_key(db, name, page.small_max())).flatten();
+        let large = is_paged.then(|| keyspace.states().large_key(db, name, small_max)).flatten();
         let Some(LargeKey { collections, rest }) = large else { return false };
         rest.iter().for_each(|rest| self.deltas.push(db, name, rest));
         self.large.extend(collections.into_iter().map(LargeCollection::from));

@@ -5,7 +5,7 @@ use super::{ExpiredIncarnations, JournalRecord, STABLE};
 use crate::caller::InputFault;
 use crate::wire::batch::Deltas;
 use headcount_base::{Name, Stamp, Tag, UnixMs};
-use headcount_crdt::Key;
+use headcount_crdt::{Delta, Key};
 use headcount_store::{ExpiredKey, Keyspace};
 
 /// Record kind, in snapshots only: the approximate number of keys in each database, as pairs of
@@ -57,15 +57,18 @@ impl Saving {
     }
 
     /// Adds the state of a key. `stable` has the deadline tags of its causally stable incarnations.
-    /// Returns false if the state is too large.
+    /// Returns false if the state is too large, so that its [`Saving::parts`] have to be added.
     #[must_use]
     pub fn push(&mut self, db: u16, name: &Name, state: &Key, stable: &[Tag]) -> bool {
-        let before = self.deltas.count();
-        self.deltas.push(db, name, state);
         if !stable.is_empty() {
             self.stable.push(ExpiredKey::new(db, name.clone(), stable.iter().copied()));
         }
-        self.deltas.count() > before
+        self.deltas.try_push(db, name, &Delta::Key(state))
+    }
+
+    /// Splits a state that is too large for a block.
+    pub fn parts(state: &Key) -> Vec<Key> {
+        crate::wire::batch::parts(&Delta::Key(state))
     }
 
     /// Size of the states since the last block.

@@ -8,7 +8,7 @@ use super::Outbound;
 use super::baselines::Baselines;
 use crate::caller::Now;
 use crate::groups::Division;
-use crate::wire::batch::{BatchHead, DbKey, Deltas};
+use crate::wire::batch::{BatchHead, DbKey, Deltas, parts, report_too_large};
 use crate::wire::{EncodedFrame, Marks, VersionVector, vector};
 use headcount_base::{MonoMs, Name, Replica, Stamp, is_planted};
 use headcount_crdt::{Delta, Incarnation, Kind};
@@ -77,14 +77,14 @@ impl MarkedStates {
     }
 
     /// Adds a delta. If it was written atomically with others, `hops` says how often it has been
-    /// forwarded.
-    fn push(&mut self, db: u16, name: &[u8], delta: &Delta<'_>, hops: Option<u8>) {
+    /// forwarded. Returns false if the delta is too large.
+    fn push(&mut self, db: u16, name: &[u8], delta: &Delta<'_>, hops: Option<u8>) -> bool {
         let position = self.deltas.count();
-        self.deltas.push_delta(db, name, delta);
-        // The encoder skips a delta that is too large.
-        if let Some(hops) = hops.filter(|_| self.deltas.count() > position) {
+        let fits = self.deltas.try_push(db, name, delta);
+        if let Some(hops) = hops.filter(|_| fits) {
             self.marks.add(position, hops);
         }
+        fits
     }
 }
 
@@ -101,9 +101,24 @@ impl Draft {
         Draft { remote, ..Draft::new(deltas) }
     }
 
-    fn add(&mut self, division: Option<&Division>, drained: Drained<'_>) {
+    /// Adds the change of a key. A delta that is too large is added in parts, before each of which
+    /// `make_room` may replace the draft. The baseline goes with the last part.
+    fn add(
+        &mut self,
+        division: Option<&Division>,
+        drained: Drained<'_>,
+        mut make_room: impl FnMut(&mut Self),
+    ) {
         let Drained { db, name, delta, baseline, is_multi_key } = drained;
-        self.push(division, (db, name), delta, is_multi_key.then_some(0));
+        let hops = is_multi_key.then_some(0);
+        if !self.push(division, (db, name), delta, hops) {
+            for part in parts(delta) {
+                make_room(self);
+                if !self.push(division, (db, name), &Delta::Key(&part), hops) {
+                    report_too_large(db, name);
+                }
+            }
+        }
         if is_multi_key {
             self.atomic_keys.push((db, Name::from_slice(name)));
         }
@@ -112,19 +127,22 @@ impl Draft {
         }
     }
 
+    /// Returns false if the delta is too large.
     fn push(
         &mut self,
         division: Option<&Division>,
         (db, name): (u16, &[u8]),
         delta: &Delta<'_>,
         hops: Option<u8>,
-    ) {
-        self.states.push(db, name, delta, hops);
+    ) -> bool {
+        let fits = self.states.push(db, name, delta, hops);
         if let Some((division, states)) = division.zip(self.remote.as_mut())
+            && fits
             && division.is_remote(db, name)
         {
             states.push(db, name, delta, hops);
         }
+        fits
     }
 
     fn heap_bytes(&self) -> usize {
@@ -175,12 +193,14 @@ impl Outbound {
                 split.push((drained.db, Name::from_slice(drained.name)));
             }
             self.has_limits |= is_of_limit(drained.delta);
-            draft.add(division, drained);
-            if draft.states.deltas.bytes() >= BATCH_BYTES_MAX {
-                let next = Draft::divided(Deltas::new(stamp), division, stamp);
-                let full = std::mem::replace(&mut draft, next);
-                frames.push(self.push(full, context.end(Stamp::NEVER)));
-            }
+            let mut make_room = |draft: &mut Draft| {
+                if draft.states.deltas.bytes() >= BATCH_BYTES_MAX {
+                    let next = Draft::divided(Deltas::new(stamp), division, stamp);
+                    frames.push(self.push(std::mem::replace(draft, next), context.end(Stamp::NEVER)));
+                }
+            };
+            draft.add(division, drained, &mut make_room);
+            make_room(&mut draft);
         });
         // Multi-key commands cannot be blocked while a script runs.
         let is_whole = extent == DrainExtent::Whole;
@@ -234,7 +254,9 @@ impl Outbound {
         let (keyspace, division) = (context.keyspace, context.division);
         let _blocked = keyspace.merge_together();
         let target = DrainTarget::Peers { now_ms: context.now.wall_ms.get() };
-        keyspace.drain(target, DrainExtent::MultiKeyWrites, &mut |it| draft.add(division, it));
+        keyspace.drain(target, DrainExtent::MultiKeyWrites, &mut |drained| {
+            draft.add(division, drained, |_| {});
+        });
         let written = draft.baselines.iter().map(|(key, _)| key);
         for (((db, name), hops), merged) in self.atomic_writes.take_with(written) {
             if let Some(part) = keyspace.states().part(db, &name, &merged) {

@@ -12,8 +12,13 @@ use std::borrow::Cow;
 
 /// Maximum payload that a node reads. It has room for a full batch and one more state.
 pub const FRAME_BYTES_MAX: usize = 1 << 30;
-/// Maximum encoded length of a key's state. Larger states are not replicated.
-const STATE_BYTES_MAX: usize = 900 << 20;
+/// Maximum encoded length of a state. A longer one is sent and stored in [`parts`].
+pub(crate) const STATE_BYTES_MAX: usize = if cfg!(test) { 4 << 20 } else { 900 << 20 };
+/// Maximum length of a string, and of a request that writes. No string or member can be split, so
+/// each has to fit into a part, together with its neighbours.
+pub const WRITE_BYTES_MAX: usize = 768 << 20;
+/// Approximate length of the members in a part.
+const PART_BYTES: usize = 1 << 20;
 
 /// A database, and the name of a key in it.
 pub type DbKey = (u16, Name);
@@ -88,23 +93,17 @@ impl Deltas {
     /// otherwise the connection would break at it again and again, and no other write would be
     /// replicated either.
     pub fn push(&mut self, db: u16, name: &[u8], state: &Key) {
-        self.write(db, name, |encoder| encoder.key(state));
-    }
-
-    /// Appends the delta of a key. The limit of [`Deltas::push`] applies.
-    pub(crate) fn push_delta(&mut self, db: u16, name: &[u8], delta: &Delta<'_>) {
-        self.write(db, name, |encoder| encoder.delta(delta));
-    }
-
-    fn write(&mut self, db: u16, name: &[u8], state: impl FnOnce(&mut Encoder)) {
-        if let Err(bytes) = self.write_within(STATE_BYTES_MAX, db, name, state) {
-            let (start, _) = name.split_at(name.len().min(256));
-            tracing::error!(
-                "Key \"{}\" in database {db} is too large to be replicated: it takes {bytes} bytes, and \
-                 the limit is {STATE_BYTES_MAX}",
-                start.escape_ascii()
-            );
+        if !self.try_push(db, name, &Delta::Key(state)) {
+            report_too_large(db, name);
         }
+    }
+
+    /// Appends a state or delta. Returns false if it is too large, so that the caller has to append
+    /// its [`parts`] instead.
+    #[must_use]
+    #[inline]
+    pub(crate) fn try_push(&mut self, db: u16, name: &[u8], delta: &Delta<'_>) -> bool {
+        self.write_within(STATE_BYTES_MAX, db, name, |encoder| encoder.delta(delta)).is_ok()
     }
 
     /// Appends a state of at most `max_bytes`. If the state is longer, appends nothing and returns
@@ -156,6 +155,30 @@ impl Deltas {
         payload.splice(0..0, head);
         payload
     }
+}
+
+/// Splits a state or delta that is too large for one frame. The parts have to be merged in their
+/// order, and the caller has to begin another frame whenever one is full.
+#[cold]
+pub fn parts(delta: &Delta<'_>) -> Vec<Key> {
+    if let Delta::Key(state) = delta {
+        return state.split(PART_BYTES);
+    }
+    // The other shapes borrow from the store, and become a `Key` only by being decoded.
+    let mut encoder = Encoder::new(Stamp::NEVER);
+    encoder.delta(delta);
+    let state = Decoder::new(&encoder.finish()).and_then(|mut decoder| decoder.key());
+    state.map(|state| state.split(PART_BYTES)).unwrap_or_default()
+}
+
+/// Logs that a state, which cannot be split any further, was left out.
+#[cold]
+pub(crate) fn report_too_large(db: u16, name: &[u8]) {
+    let (start, _) = name.split_at(name.len().min(256));
+    tracing::error!(
+        "A part of the key \"{}\" in database {db} is left out, because it takes more than {STATE_BYTES_MAX} bytes",
+        start.escape_ascii()
+    );
 }
 
 /// Buffers that are reused from batch to batch. Under load a batch takes megabytes, which the

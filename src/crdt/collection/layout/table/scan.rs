@@ -6,6 +6,8 @@ use headcount_base::hash::hash_name;
 use std::ops::Range;
 
 const END: u64 = 1 << CURSOR_BITS;
+/// A step of a scan ends after a member that is longer than this.
+const LONG_MEMBER_BYTES: usize = 1 << 20;
 
 /// The position of a hash in scan order, which reverses its bits as Redis's SCAN does. So the
 /// members of a block are adjacent, however many blocks there are.
@@ -23,6 +25,16 @@ impl<V: Value> MemberTable<V> {
     /// The position in scan order that follows the block of a position.
     pub(crate) fn block_end(&self, position: u32) -> u64 {
         self.block_at(position.into()).1
+    }
+
+    /// The position at which a step of a scan ends: that after the block, or after its next long
+    /// member. The members of one block may be too long for one frame.
+    pub(crate) fn step_end(&self, from: u32) -> u64 {
+        let (block, end) = self.block_at(from.into());
+        let members = block.into_iter().flat_map(|it| it.iter(&self.header));
+        let long = members.filter(|member| member.spilled_bytes() > LONG_MEMBER_BYTES);
+        let positions = long.map(|member| order(hash_name(member.name())));
+        positions.filter(|at| *at >= u64::from(from)).fold(end, |end, at| end.min(at + 1))
     }
 
     /// The members at some positions in scan order, all of which one block has to cover.
