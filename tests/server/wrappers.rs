@@ -1,6 +1,7 @@
 //! Every command within every command that runs or inspects others, on one node and through another
 //! group. It runs as it does without the wrapper, or is refused with an error and changes nothing.
 
+mod costs;
 mod samples;
 mod wrapper;
 
