@@ -192,6 +192,11 @@ pub trait Cancel: Value {
 }
 
 impl Counter {
+    /// The number of counter cells and float cells.
+    pub fn cell_count(&self) -> usize {
+        self.cells().len() + self.floats().len()
+    }
+
     /// The live sum of each cell, by the tag with which it was opened.
     pub fn cell_sums(&self) -> Vec<(Tag, Decimal)> {
         let integers = self.cells().filter(|(_, cell)| !cell.is_reset());

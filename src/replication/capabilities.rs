@@ -46,6 +46,8 @@ pub enum Capability {
     Bundles,
     /// The node opens tunnels, carries those of others, and accepts connections through them.
     Tunnels,
+    /// The node cancels the repeated increments of ONCE in periods that are shorter than a day.
+    ShortPeriods,
 }
 
 impl Capability {
@@ -67,6 +69,7 @@ impl Capability {
         Capability::LoneMinutes,
         Capability::Bundles,
         Capability::Tunnels,
+        Capability::ShortPeriods,
     ];
 }
 
@@ -94,7 +97,8 @@ impl Capabilities {
         .with(Capability::MemberDeadlines, true)
         .with(Capability::HeldBatches, true)
         .with(Capability::TokenPages, true)
-        .with(Capability::LoneMinutes, true);
+        .with(Capability::LoneMinutes, true)
+        .with(Capability::ShortPeriods, true);
 
     /// The lasting capabilities that are not presumed, as they are stored on disk.
     pub(crate) fn to_stored(self) -> u64 {

@@ -281,3 +281,34 @@ fn a_user_with_few_keys_counts_once_on_both_sides() {
         assert_eq!(ask::<i64>(limited, "GET v:1"), 1, "and it stays so");
     }
 }
+
+#[test]
+fn the_records_of_repeated_commands_end_soon_after_their_tokens() {
+    const KEYS: usize = 2_000;
+    let cluster = Cluster::start(2);
+    cluster.converge();
+    let field = |node, name| -> u64 {
+        cluster.server(node).info(name).and_then(|it| it.parse().ok()).expect("a number")
+    };
+    cluster.between(&[0], &[1], Way::Reset);
+    let mut events = redis::pipe();
+    for key in 0..KEYS {
+        events.cmd("ONCE").arg(key).arg(("RETENTION", 5, "INCR", key));
+    }
+    (0..2).for_each(|node| events.exec(&mut cluster.connect(node)).expect("replies"));
+    cluster.heal();
+    eventually("both nodes have found the repeated commands", || {
+        (0..2).all(|node| field(node, "headcount_once_tokens") == 3 * KEYS as u64)
+    });
+    let counted_bytes = field(0, "headcount_once_tokens_bytes");
+    let used_bytes = field(0, "used_memory");
+    eventually("they have ended", || {
+        (0..2).all(|node| field(node, "headcount_once_tokens_bytes") == 0)
+    });
+    eventually("their memory is free", || field(0, "used_memory") + counted_bytes / 2 < used_bytes);
+    for node in 0..2 {
+        let keys: Vec<usize> = (0..KEYS).collect();
+        let counts = redis::cmd("MGET").arg(keys).query(&mut cluster.connect(node));
+        assert_eq!(counts, Ok(vec![1; KEYS]));
+    }
+}

@@ -1,6 +1,7 @@
 //! A command that runs with ONCE on several nodes counts once: at every moment and on every node,
 //! whatever is deleted meanwhile.
 
+mod periods;
 mod refunds;
 
 use crate::cpu_time::cpu_ns;
@@ -47,6 +48,8 @@ enum Step {
     Restart(usize),
     /// All nodes get everything, and drop their tombstones.
     Collect,
+    /// All nodes get everything, and so many seconds pass. No token so far is used again.
+    Wait(u64),
 }
 
 fn steps() -> impl Strategy<Value = Vec<Step>> {
@@ -58,6 +61,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
         2 => (0..NODES, 0..NODES).prop_map(|(from, to)| Step::PullTokens(from, to)),
         2 => (0..NODES).prop_map(Step::Restart),
         1 => Just(Step::Collect),
+        2 => (0..100u64).prop_map(Step::Wait),
     ];
     prop::collection::vec(step, 1..40)
 }
@@ -123,6 +127,11 @@ struct World {
     counted: Counted,
     /// Whether tokens are in pages, or have keys of their own.
     has_pages: bool,
+    /// Whether each node gives its counts short periods, and for how long it keeps its tokens.
+    has_short_periods: [bool; NODES],
+    retentions_ms: [u64; NODES],
+    /// The number of increments at the last [`Step::Wait`].
+    waited_after: usize,
     /// The token of each increment, in the order in which they were made.
     increments: Vec<Option<usize>>,
     seen: [BTreeSet<usize>; NODES],
@@ -132,7 +141,17 @@ struct World {
 impl World {
     fn new(counted: Counted) -> World {
         let (seen, deleted) = Default::default();
-        World { mesh: Mesh::new(), counted, has_pages: true, increments: Vec::new(), seen, deleted }
+        World {
+            mesh: Mesh::new(),
+            counted,
+            has_pages: true,
+            has_short_periods: [true; NODES],
+            retentions_ms: [RETENTION_MS; NODES],
+            waited_after: 0,
+            increments: Vec::new(),
+            seen,
+            deleted,
+        }
     }
 
     fn open(&self, node: usize) -> Keys<'_> {
@@ -140,7 +159,9 @@ impl World {
     }
 
     fn count(&mut self, node: usize, token: Option<usize>, by: i64) {
-        let (mut keys, expires_at_ms) = (self.open(node), self.mesh.now_ms + RETENTION_MS);
+        self.mesh.nodes[node].tokens().set_peers_know_short_periods(self.has_short_periods[node]);
+        let (mut keys, expires_at_ms) =
+            (self.open(node), self.mesh.now_ms + self.retentions_ms[node]);
         let name = token.map(usize::to_le_bytes);
         let is_known = |name: [u8; size_of::<usize>()]| {
             !keys.tokens().find(&name).is_empty()
@@ -199,6 +220,8 @@ impl World {
         self.mesh.now_ms += 1;
         let (now_ms, nodes) = (self.mesh.now_ms, &self.mesh.nodes);
         match *step {
+            Step::Once(_, token) if self.increments[..self.waited_after].contains(&Some(token)) => {
+            }
             Step::Once(node, token) => self.count(node, Some(token), amount_of(token)),
             Step::Count(node) => self.count(node, None, PLAIN),
             Step::Delete(node) => {
@@ -225,6 +248,13 @@ impl World {
                 self.spread();
                 self.mesh.collect(&[true; NODES]);
             }
+            Step::Wait(seconds) => {
+                self.spread();
+                self.waited_after = self.increments.len();
+                self.mesh.now_ms += seconds * 1_000;
+                self.mesh.purge_expired();
+                self.finish_merges();
+            }
         }
     }
 
@@ -232,6 +262,7 @@ impl World {
     fn finish_merges(&self) {
         for node in &self.mesh.nodes {
             node.retries().cancel_repeats(self.mesh.now_ms);
+            node.retries().expire_repeats(|| 0, self.mesh.now_ms);
             node.retries().record_repeats(self.mesh.now_ms);
         }
     }
@@ -285,8 +316,10 @@ proptest! {
         steps in steps(),
         counted in prop::sample::select(&Counted::ALL),
         has_pages in prop::bool::weighted(0.7),
+        has_short_periods in prop::array::uniform3(prop::bool::weighted(0.7)),
+        retentions_ms in prop::array::uniform3(prop::sample::select(&[9_000, RETENTION_MS, 200_000])),
     ) {
-        let mut world = World { has_pages, ..World::new(counted) };
+        let mut world = World { has_pages, has_short_periods, retentions_ms, ..World::new(counted) };
         world.play(&steps)?;
         world.play(&[Step::Collect, Step::Restart(0), Step::Collect])?;
         world.mesh.check_equal()?;

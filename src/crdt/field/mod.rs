@@ -154,6 +154,14 @@ impl Field {
         }
     }
 
+    /// The number of counter cells and float cells.
+    pub fn cell_count(&self) -> usize {
+        match &self.0 {
+            FieldForm::Whole(counter) => counter.cell_count(),
+            form => usize::from(matches!(form, FieldForm::Count { .. })),
+        }
+    }
+
     fn plain(&self) -> Option<Plain<'_>> {
         let (id, deadline) = (Tag::NEVER, DeadlineRegister::default());
         match &self.0 {

@@ -160,6 +160,11 @@ impl Score {
         xxh3_64_with_seed(&bytes, seed)
     }
 
+    /// The number of replicas that have a share.
+    pub fn cell_count(&self) -> usize {
+        if self.0.only_share().is_some() { 1 } else { self.shares(ReplicaMap::len) }
+    }
+
     /// Calls `read` with the shares of all replicas, whichever form the score has.
     fn shares<R>(&self, read: impl FnOnce(&ReplicaMap<ScoreShare>) -> R) -> R {
         match &self.0 {

@@ -12,7 +12,9 @@ use super::once_tokens;
 use super::token_pages::ScopeTokens;
 use crate::forms::{Entry, StoredType};
 use crate::key::{KeyRef, TOKENS};
-use crate::table::{Count, Digest, Fact, Increment, MINUTE_MS, PagedToken, Run, user_id};
+use crate::table::{
+    Count, Digest, Fact, Increment, MINUTE_MS, PagedToken, Run, has_room_for_short_period, user_id,
+};
 use either::{Either, Left, Right};
 use headcount_base::codec::{Malformed, Reader, put_bytes, put_varint, put_varint_128};
 use headcount_base::decimal::Decimal;
@@ -116,7 +118,17 @@ impl Note {
         }
         let in_history = count.read_buckets(&mut reader).unwrap_or_default();
         let (token, salt, user) = (start_of(digest), xxh3_64(hash), user_id(user));
-        Some(Note { run: Run { token, salt, user, tag, expires_at_ms, count }, format, in_history })
+        let run = Run {
+            token,
+            salt,
+            user,
+            tag,
+            expires_at_ms,
+            has_short_period: false,
+            needed_until_ms: 0,
+            count,
+        };
+        Some(Note { run, format, in_history })
     }
 
     /// Returns `None` if the token's command has counted nothing.
@@ -125,7 +137,16 @@ impl Note {
         let (counted, token, user) = (counted?, start_of(digest), record.user);
         let in_history =
             counted.count.read_buckets(&mut Reader::new(&counted.buckets)).unwrap_or_default();
-        let run = Run { token, salt: token, user, tag, expires_at_ms, count: counted.count };
+        let run = Run {
+            token,
+            salt: token,
+            user,
+            tag,
+            expires_at_ms,
+            has_short_period: counted.has_short_period,
+            needed_until_ms: 0,
+            count: counted.count,
+        };
         Some(Note { run, format: CANCELLED_BY_ALL, in_history })
     }
 
@@ -143,7 +164,7 @@ impl Note {
                 .all(|it| it.run.count.has_cell() && it.format == CANCELLED_BY_ALL);
         let cancelled = self.in_history.iter().chain((!is_open).then_some(&run.count));
         let cancelled = cancelled.filter(|it| it.has_cell()).map(|it| run.cancellation_of(it));
-        let runs = [run, later_run].into_iter().filter(|_| is_open).cloned();
+        let runs = [run.clone(), later_run.outlasting(run)].into_iter().filter(|_| is_open);
         runs.map(Fact::Run).chain(cancelled.map(Fact::Cancellation)).collect()
     }
 }
@@ -186,6 +207,22 @@ impl ScopeTokens<'_, '_> {
             self.note_buckets(key, &by, buckets);
         }
         Count { db: key.db, key: Name::from_slice(key.name), amount, opened, position }
+    }
+
+    /// Whether an increment that was just applied gets a short period.
+    pub(super) fn has_short_period(&self, count: &Count) -> bool {
+        let (keyspace, now_ms) = (self.keys.keyspace, self.keys.now_ms);
+        let has_room = |entry: &Entry| {
+            let cells = entry.cell_count(&count.amount, keyspace.me(), now_ms);
+            has_room_for_short_period(cells, count.opened, now_ms)
+        };
+        keyspace.tokens().has_short_periods()
+            && self
+                .keys
+                .entry(KeyRef::new(count.db, &count.key))
+                .ok()
+                .flatten()
+                .is_some_and(has_room)
     }
 
     /// Appends to a note where its increment is in the key's history, if it is there: the minute,
@@ -275,6 +312,20 @@ impl ScopeTokens<'_, '_> {
 }
 
 impl Entry {
+    /// The number of cells in the string, field or score to which an amount was added.
+    fn cell_count(&self, amount: &Increment, me: Replica, now_ms: u64) -> usize {
+        match (amount, self.key()) {
+            (Increment::Field(name, _) | Increment::FieldFraction(name, _), _) => {
+                self.values::<Field>(name, now_ms).iter().map(Field::cell_count).sum()
+            }
+            (Increment::Score(name, _), _) => {
+                self.values::<Score>(name, now_ms).iter().map(Score::cell_count).sum()
+            }
+            (_, Some(key)) => key.incarnations().iter().map(|it| it.counter().cell_count()).sum(),
+            (_, None) => self.count(me).map_or(0, |count| count.cells.len()),
+        }
+    }
+
     /// The values of a member in all incarnations that have it, the newest last.
     pub(crate) fn values<V: StoredType>(&self, name: &[u8], now_ms: u64) -> SmallVec<[V; 1]> {
         match self.key() {

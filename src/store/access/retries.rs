@@ -21,6 +21,8 @@ use std::collections::BTreeSet;
 
 /// A larger string is no counter but a bitmap or the like, and is not remembered when it is taken.
 const TAKEN_BYTES_MAX: usize = 16 << 10;
+/// The longest time for which a node that lacks writes keeps repeated commands beyond their periods.
+const EXPIRY_DELAY_MAX_MS: u64 = 86_400_000;
 
 /// Finds, cancels and records the commands that have run more than once under a token.
 #[derive(Clone, Copy)]
@@ -74,7 +76,17 @@ impl Retries<'_> {
                     _ => refund(&mut keys, key, &surplus),
                 }
             }
-            self.keyspace.once.repeats.expire(now_ms);
+        }
+    }
+
+    /// Forgets the repeated commands whose periods are over. A node that is catching up may have
+    /// their tokens long before their counts, so it keeps them for longer by `data_age_ms`, the age
+    /// of the oldest write that it may lack.
+    #[inline]
+    pub fn expire_repeats(self, data_age_ms: impl FnOnce() -> u64, now_ms: u64) {
+        if self.keyspace.once.repeats.has_keys() {
+            let delay_ms = data_age_ms().min(EXPIRY_DELAY_MAX_MS);
+            self.keyspace.once.repeats.expire(now_ms.saturating_sub(delay_ms));
         }
     }
 
@@ -96,7 +108,8 @@ impl Retries<'_> {
             return;
         }
         let set = once_tokens::repeats();
-        for fact in self.keyspace.once.repeats.take_unrecorded() {
+        let facts = self.keyspace.once.repeats.take_unrecorded();
+        for fact in facts.iter().filter(|fact| fact.expires_at_ms() > now_ms) {
             let mut keys = self.keyspace.open_while_blocked(&[set], Mode::Exclusive, now_ms);
             let (member, deadline) =
                 (fact.to_member(), MemberDeadline::Set(Some(fact.expires_at_ms())));

@@ -72,7 +72,8 @@ impl ScopeTokens<'_, '_> {
     ) {
         let counted = counted.map(|counted| {
             let mut buckets = Vec::new();
-            PagedCount { count: self.locate_count(counted, &mut buckets), buckets }
+            let count = self.locate_count(counted, &mut buckets);
+            PagedCount { has_short_period: self.has_short_period(&count), count, buckets }
         });
         let (digest, ran_ms) = (digest_of(token), self.keys.now_ms);
         let token = PagedToken { digest, ran_ms, expires_at_ms, record, counted };

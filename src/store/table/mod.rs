@@ -68,7 +68,7 @@ pub use memory_use::{CountedMemory, MemoryUse};
 pub(crate) use moments::Moment;
 pub(crate) use once::{
     Count, Digest, Fact, PAGE_BYTES, Page, PageId, PagedCount, PagedToken, Part, Run, digest_of,
-    user_id,
+    has_room_for_short_period, user_id,
 };
 pub use once::{Increment, TokenRecord, TokenState, TokenUsage, Tokens};
 pub use pending_sums::MINUTE_MS;

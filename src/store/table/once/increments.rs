@@ -1,7 +1,8 @@
 //! The increments of repeated commands in one counter, ordered by their cells and positions, and
 //! which of them are cancelled.
 
-use super::run::{Cancellation, Fact, Run, remembered_until_ms};
+use super::period::remembered_until_ms;
+use super::run::{Cancellation, Fact, Run};
 use headcount_base::{Stamp, Tag};
 use headcount_crdt::{Amount, CellProgress, Progress, RepeatedCell, RepeatedCounts};
 use std::collections::BTreeMap;
@@ -151,6 +152,11 @@ impl Increments {
             }
         }
         found
+    }
+
+    /// The time at which the next increments are forgotten.
+    pub(super) fn first_expiry_ms(&self) -> Option<u64> {
+        self.cells.values().flatten().map(|it| remembered_until_ms(it.counts.cell)).min()
     }
 
     /// Forgets the increments whose time is over.

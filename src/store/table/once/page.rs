@@ -22,6 +22,8 @@ const IS_RESP3: u8 = 1;
 const HAS_USER: u8 = 2;
 const HAS_INTEGER_REPLY: u8 = 4;
 const HAS_COUNT: u8 = 8;
+/// This flag replaces `HAS_COUNT`, so that 0.5.0 does not cancel the count in a cell of its own.
+const HAS_COUNT_OF_SHORT_PERIOD: u8 = 16;
 
 /// Identifies a token. Among a billion tokens, two have the same one with a chance of 10^-11.
 pub(crate) type Digest = [u8; 12];
@@ -92,6 +94,7 @@ pub(crate) struct PagedCount {
     pub(crate) count: Count,
     /// Where the increment is in the key's history, encoded.
     pub(crate) buckets: Vec<u8>,
+    pub(crate) has_short_period: bool,
 }
 
 /// One token of a page.
@@ -150,11 +153,13 @@ impl<'a> Page<'a> {
     pub(crate) fn encode(&self, token: &PagedToken) -> Vec<u8> {
         let TokenRecord { user, request, protocol, reply } = &token.record;
         let integer = integer_of(reply);
+        let has_short_period = token.counted.as_ref().map(|it| it.has_short_period);
         let flags = [
             (*protocol == Protocol::Resp3, IS_RESP3),
             (*user != 0, HAS_USER),
             (integer.is_some(), HAS_INTEGER_REPLY),
-            (token.counted.is_some(), HAS_COUNT),
+            (has_short_period == Some(false), HAS_COUNT),
+            (has_short_period == Some(true), HAS_COUNT_OF_SHORT_PERIOD),
         ];
         let mut rest = Vec::with_capacity(64);
         rest.push(flags.iter().filter(|(is_set, _)| *is_set).map(|(_, flag)| flag).sum());
@@ -175,7 +180,7 @@ impl<'a> Page<'a> {
         record
     }
 
-    fn put_count(&self, PagedCount { count, buckets }: &PagedCount, out: &mut Vec<u8>) {
+    fn put_count(&self, PagedCount { count, buckets, .. }: &PagedCount, out: &mut Vec<u8>) {
         let is_equal = |(one, other): &(&u8, &u8)| one == other;
         let start = count.key.iter().zip(self.first_key).take_while(is_equal).count();
         let rest = &count.key[start..];
@@ -201,12 +206,17 @@ impl<'a> Page<'a> {
             false => reader.bytes()?.to_vec(),
         };
         let protocol = if has(IS_RESP3) { Protocol::Resp3 } else { Protocol::Resp2 };
-        let counted = has(HAS_COUNT).then(|| self.read_count(reader)).transpose()?;
+        let read_count = || self.read_count(reader, has(HAS_COUNT_OF_SHORT_PERIOD));
+        let counted = has(HAS_COUNT | HAS_COUNT_OF_SHORT_PERIOD).then(read_count).transpose()?;
         let record = TokenRecord { user, request, protocol, reply };
         Ok(PagedToken { digest, ran_ms, expires_at_ms, record, counted })
     }
 
-    fn read_count(&self, mut reader: Reader<'_>) -> Result<PagedCount, Malformed> {
+    fn read_count(
+        &self,
+        mut reader: Reader<'_>,
+        has_short_period: bool,
+    ) -> Result<PagedCount, Malformed> {
         let (db, start, end) = (reader.varint()? as u16, reader.varint()?, reader.varint()?);
         let shared = self.first_key.get(..start as usize).zip(
             self.first_key.len().checked_sub(end as usize).map(|from| &self.first_key[from..]),
@@ -217,7 +227,7 @@ impl<'a> Page<'a> {
         let opened_ms = self.id.begun.ms().wrapping_sub(reader.signed()? as u64);
         let opened = Stamp::new(opened_ms, reader.varint()?).ok_or(Malformed("a stamp"))?;
         let count = Count { db, key, amount, opened, position: reader.varint_128()? };
-        Ok(PagedCount { count, buckets: reader.rest().to_vec() })
+        Ok(PagedCount { count, buckets: reader.rest().to_vec(), has_short_period })
     }
 }
 
@@ -240,7 +250,7 @@ mod tests {
             ran_ms: 4_999,
             expires_at_ms: 8_000,
             record: TokenRecord::new(b"", 0x0102_0304_0506_0708, Protocol::Resp2, reply.to_vec()),
-            counted: Some(PagedCount { count, buckets: vec![0xbb] }),
+            counted: Some(PagedCount { count, buckets: vec![0xbb], has_short_period: false }),
         }
     }
 
@@ -263,6 +273,7 @@ mod tests {
             token("", Increment::Fraction(half.clone()), b""),
             token("usage:12", Increment::FieldFraction(name, half), b"$1\r\n1\r\n"),
         ];
+        tokens[1].counted.as_mut().expect("a count").has_short_period = true;
         let record = TokenRecord::new(b"ann", 1, Protocol::Resp3, b"+OK\r\n".to_vec());
         tokens.push(PagedToken { digest: [1; 12], record, counted: None, ..tokens[0].clone() });
         let bytes = page_of(&tokens);

@@ -3,7 +3,8 @@
 //! the last one, so its cost does not grow with their number.
 
 use super::increments::{Increments, Place, RepeatedIncrement, Verdict};
-use super::run::{Fact, Run, remembered_until_ms};
+use super::period::remembered_until_ms;
+use super::run::{Fact, Run};
 use headcount_base::decimal::Decimal;
 use headcount_base::{Tag, is_planted};
 use headcount_crdt::{Amount, CellProgress, Fate, Progress, RepeatedCounts};
@@ -22,6 +23,8 @@ pub(super) struct Repeated {
     /// The tokens of which the counter had one run and lacked another. A later cell of that one's
     /// writer shows that it was reset.
     incomplete: BTreeSet<u64>,
+    /// The time at which [`Repeated::expire`] next has something to do.
+    pub(super) first_expiry_ms: Option<u64>,
 }
 
 impl Repeated {
@@ -30,18 +33,33 @@ impl Repeated {
         self.runs.len().max(self.increments.len().div_ceil(2))
     }
 
-    /// Adds a fact. Returns false if it was known.
-    pub(super) fn add(&mut self, fact: &Fact) -> bool {
-        if !self.increments.add(fact) {
+    /// Adds a fact. Returns false if it was known. A run whose own period is over only shows why an
+    /// earlier run is cancelled, because the other increments of its cell are forgotten.
+    pub(super) fn add(&mut self, fact: &Fact, now_ms: u64) -> bool {
+        let period_ms = Some(remembered_until_ms(Place::of_fact(fact).cell));
+        let period_ms = period_ms.filter(|until_ms| *until_ms > now_ms);
+        let run = if let Fact::Run(run) = fact { Some(run) } else { None };
+        let is_new_increment = period_ms.is_some() && self.increments.add(fact);
+        let is_new_run = run.is_some_and(|run| self.add_run(run));
+        if !is_new_increment && !is_new_run {
             return false;
         }
-        let run = if let Fact::Run(run) = fact { Some(run) } else { None };
-        if let Some(run) = run {
-            self.runs.entry(run.token).or_insert_with(|| Vec::with_capacity(2)).push(run.clone());
-        }
+        let until_ms = period_ms.unwrap_or(fact.expires_at_ms());
+        self.first_expiry_ms = self.first_expiry_ms.into_iter().chain([until_ms]).min();
         // The first review reads all runs. A node that lacks the key never makes one.
         if self.reviewed != Progress::default() {
             self.unreviewed.insert(run.map(|it| it.token));
+        }
+        true
+    }
+
+    /// Returns false if the run was known, and is not needed for longer than before.
+    fn add_run(&mut self, run: &Run) -> bool {
+        let runs = self.runs.entry(run.token).or_insert_with(|| Vec::with_capacity(2));
+        match runs.iter_mut().find(|known| Place::of(known) == Place::of(run)) {
+            Some(known) if known.needed_until_ms >= run.needed_until_ms => return false,
+            Some(known) => known.needed_until_ms = run.needed_until_ms,
+            None => runs.push(run.clone()),
         }
         true
     }
@@ -50,9 +68,11 @@ impl Repeated {
     pub(super) fn expire(&mut self, now_ms: u64) {
         self.increments.expire(now_ms);
         self.runs.retain(|_, runs| {
-            runs.retain(|run| remembered_until_ms(Place::of(run).cell) > now_ms);
+            runs.retain(|run| run.remembered_until_ms() > now_ms);
             !runs.is_empty()
         });
+        let of_runs = self.runs.values().flatten().map(Run::remembered_until_ms);
+        self.first_expiry_ms = of_runs.chain(self.increments.first_expiry_ms()).min();
         self.incomplete.retain(|token| self.runs.contains_key(token));
         self.unreviewed.retain(|token| token.is_none_or(|it| self.runs.contains_key(&it)));
     }
@@ -121,8 +141,9 @@ impl Repeated {
             }
             if fate == Fate::Live && is_twin_taken(run, runs, counter, is_final) {
                 // The decision is replicated, because the cell of the other run will be collected.
-                self.increments.raise(Place::of(run), Verdict::Final);
-                decided.push(Fact::Cancellation(run.cancellation_of(&run.count)));
+                if self.increments.raise(Place::of(run), Verdict::Final) {
+                    decided.push(Fact::Cancellation(run.cancellation_of(&run.count)));
+                }
                 continue;
             }
             is_open |= fate == Fate::Live;

@@ -2,7 +2,9 @@
 //! that new ones cause. All of it can be rebuilt from the database of tokens.
 
 use super::count::Part;
+use super::increments::Place;
 use super::page::Digest;
+use super::period;
 use super::repeated::Repeated;
 use super::run::Fact;
 use super::takes::{CounterId, Takes};
@@ -10,15 +12,22 @@ use crate::key::KeyRef;
 use hashbrown::HashTable;
 use headcount_base::decimal::Decimal;
 use headcount_base::hash::hash_name;
-use headcount_base::{Name, Tag};
+use headcount_base::{Name, Replica, Tag};
 use headcount_crdt::{Kind, Progress, RepeatedCounts};
 use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 
-/// Interval at which repeated commands whose time is over are forgotten.
-const EXPIRY_INTERVAL_MS: u64 = 600_000;
+/// A search for what has expired follows the last one by a millisecond for each so many repeated
+/// commands, so that it takes a small part of the time.
+const SEARCHED_PER_MS: u64 = 100;
+/// The approximate memory of a repeated command, and of a counter that has any.
+const COMMAND_BYTES: u64 = 1_200;
+const COUNTER_BYTES: u64 = 4_500;
+/// A node begins no short periods once it has seen this many of their cancelling replicas. Each
+/// keeps a place in the process's table of replicas, on which the compact forms of keys depend.
+const SHORT_CANCELLERS_MAX: usize = 8_192;
 
 #[derive(Debug)]
 pub(crate) struct Repeats {
@@ -26,6 +35,8 @@ pub(crate) struct Repeats {
     has_keys: AtomicBool,
     /// Whether [`Pending`] may have something.
     has_pending: AtomicBool,
+    /// Whether [`SHORT_CANCELLERS_MAX`] is reached.
+    has_many_cancellers: AtomicBool,
     /// No other lock is taken while one of these is held.
     known: Mutex<Known>,
     pending: Mutex<Pending>,
@@ -52,9 +63,13 @@ struct Known {
     /// The facts that this node has found, and has yet to add to the set of repeated increments.
     unrecorded: Vec<Fact>,
     takes: Takes,
-    expired_ms: u64,
-    /// The approximate number of repeated commands.
+    /// When the last search for expired commands was, and when the next one can find any.
+    searched_ms: u64,
+    first_expiry_ms: Option<u64>,
+    /// The approximate number of repeated commands, and that of their counters.
     len: usize,
+    counters: usize,
+    short_cancellers: BTreeSet<Replica>,
 }
 
 #[derive(Debug)]
@@ -75,6 +90,7 @@ impl Default for Repeats {
         Repeats {
             has_keys: AtomicBool::new(false),
             has_pending: AtomicBool::new(true),
+            has_many_cancellers: AtomicBool::new(false),
             known: Mutex::default(),
             pending: Mutex::new(Pending { needs_set: true, ..Pending::default() }),
         }
@@ -92,9 +108,16 @@ impl Repeats {
         self.has_keys() && self.known.lock().keys.find(key.hash, |it| it.is(key)).is_some()
     }
 
-    /// The approximate number of repeated commands.
-    pub(super) fn len(&self) -> usize {
-        self.known.lock().len
+    /// Whether this node has to use periods of a day for all its counts.
+    pub(super) fn has_many_cancellers(&self) -> bool {
+        self.has_many_cancellers.load(Relaxed)
+    }
+
+    /// The approximate number of repeated commands, and their memory.
+    pub(super) fn len_and_bytes(&self) -> (u64, u64) {
+        let known = self.known.lock();
+        let (len, counters) = (known.len as u64, known.counters as u64);
+        (len, len * COMMAND_BYTES + counters * COUNTER_BYTES)
     }
 
     /// Locks the pending work, to add to it.
@@ -125,8 +148,16 @@ impl Repeats {
         let repeated = entry.or_insert_with(new).into_mut().parts.entry(part.clone()).or_default();
         let before = repeated.len();
         self.has_keys.store(true, Relaxed);
-        if repeated.add(&fact) {
+        if repeated.add(&fact, now_ms) {
             known.len += repeated.len() - before;
+            known.counters += usize::from(before == 0);
+            known.first_expiry_ms = earlier(known.first_expiry_ms, repeated.first_expiry_ms);
+            let cell = Place::of_fact(&fact).cell;
+            if period::is_short(cell) && !self.has_many_cancellers() {
+                known.short_cancellers.insert(cell.canceller());
+                let has_many = known.short_cancellers.len() >= SHORT_CANCELLERS_MAX;
+                self.has_many_cancellers.store(has_many, Relaxed);
+            }
             let counter = (count.db, count.key.clone(), part);
             known.takes.doubt(&counter, repeated.places_near(&fact));
             known.unreviewed.insert(counter);
@@ -205,19 +236,27 @@ impl Repeats {
 
     /// Forgets the repeated commands whose time is over, unless that was done recently.
     pub(crate) fn expire(&self, now_ms: u64) {
-        let mut known = self.known.lock();
-        if now_ms.abs_diff(known.expired_ms) < EXPIRY_INTERVAL_MS {
+        let known = &mut *self.known.lock();
+        let is_due = |at_ms: Option<u64>| at_ms.is_some_and(|at_ms| at_ms <= now_ms);
+        let is_recent = now_ms.abs_diff(known.searched_ms) < known.len as u64 / SEARCHED_PER_MS;
+        if !is_due(known.first_expiry_ms) || is_recent {
             return;
         }
-        let mut len = 0;
-        known.keys.retain(|key| {
-            key.parts.values_mut().for_each(|repeated| repeated.expire(now_ms));
-            key.parts.retain(|_, repeated| repeated.len() > 0);
-            len += key.parts.values().map(Repeated::len).sum::<usize>();
-            !key.parts.is_empty()
+        (known.searched_ms, known.first_expiry_ms) = (now_ms, None);
+        (known.len, known.counters) = (0, 0);
+        known.keys.retain(|RepeatedKey { db, name, parts }| {
+            parts.retain(|part, repeated| {
+                if is_due(repeated.first_expiry_ms) {
+                    known.takes.expire_in(&(*db, name.clone(), part.clone()), repeated, now_ms);
+                }
+                known.first_expiry_ms = earlier(known.first_expiry_ms, repeated.first_expiry_ms);
+                known.len += repeated.len();
+                repeated.len() > 0
+            });
+            known.counters += parts.len();
+            !parts.is_empty()
         });
         known.keys.shrink_to_fit(|it| hash_name(&it.name));
-        (known.expired_ms, known.len) = (now_ms, len);
         self.has_keys.store(!known.keys.is_empty(), Relaxed);
     }
 
@@ -227,4 +266,8 @@ impl Repeats {
         *self.pending() = Pending { needs_set: true, ..Pending::default() };
         self.has_keys.store(false, Relaxed);
     }
+}
+
+fn earlier(one_ms: Option<u64>, other_ms: Option<u64>) -> Option<u64> {
+    one_ms.into_iter().chain(other_ms).min()
 }

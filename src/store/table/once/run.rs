@@ -1,20 +1,18 @@
 //! Runs of counting commands, and the members of the replicated set in which repeated ones are
-//! remembered for longer than their tokens.
+//! remembered until their [periods](super::period) are over.
 
 use super::count::Count;
+use super::period::{self, remembered_until_ms};
 use headcount_base::codec::{Malformed, Reader, put_varint};
 use headcount_base::{Replica, Stamp, Tag};
 use headcount_crdt::{Amount, Fate, Progress, RepeatedCell};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// Repeated increments whose tokens expire within one such period are cancelled in one counter
-/// cell.
-const PERIOD_MS: u64 = 86_400_000;
-/// How long a repeated increment is remembered after its period, so that all nodes learn of it.
-const MARGIN_MS: u64 = 3_600_000;
 /// The start of a member that describes a run. Released nodes take it for a cancellation with an
 /// unknown kind of amount, and skip it.
 const RUN: &[u8] = &[0, 0, 0, 0, 0, 0xff];
+/// The same for a run with a short period, which 0.5.0 skips too.
+const RUN_OF_SHORT_PERIOD: &[u8] = &[0, 0, 0, 0, 0, 0xfe];
 
 /// Identifies a user in a run. The name is empty, and the id 0, for all who may write all keys.
 pub(crate) fn user_id(name: &[u8]) -> u64 {
@@ -33,6 +31,10 @@ pub(crate) struct Run {
     pub(crate) tag: Tag,
     /// When the token expires.
     pub(crate) expires_at_ms: u64,
+    pub(crate) has_short_period: bool,
+    /// The time until which an earlier run is remembered that is cancelled for this one (O2), if
+    /// that is after this run's own period; otherwise 0.
+    pub(crate) needed_until_ms: u64,
     pub(crate) count: Count,
 }
 
@@ -77,6 +79,17 @@ impl Run {
         Cancellation { cell: self.cell_of(count), count: count.clone(), salt: self.salt }
     }
 
+    /// This run, to be remembered for at least as long as an `earlier` one that it repeats.
+    pub(crate) fn outlasting(&self, earlier: &Run) -> Run {
+        let until_ms = earlier.remembered_until_ms();
+        let needed_until_ms = if until_ms > self.remembered_until_ms() { until_ms } else { 0 };
+        Run { needed_until_ms, ..self.clone() }
+    }
+
+    pub(super) fn remembered_until_ms(&self) -> u64 {
+        remembered_until_ms(self.cell_of(&self.count)).max(self.needed_until_ms)
+    }
+
     pub(super) fn amount(&self) -> Amount {
         self.count.amount.to_amount()
     }
@@ -87,14 +100,12 @@ impl Run {
     }
 
     pub(super) fn cell_of(&self, count: &Count) -> RepeatedCell {
-        let period = self.expires_at_ms / PERIOD_MS;
+        let period = match self.has_short_period {
+            true => period::short(self.tag.stamp.ms(), self.expires_at_ms),
+            false => period::day(self.expires_at_ms),
+        };
         RepeatedCell { writer: self.tag.replica, opened: count.opened, period }
     }
-}
-
-/// The time until which all nodes remember the repeated increments of a counter cell.
-pub(super) fn remembered_until_ms(cell: RepeatedCell) -> u64 {
-    cell.period.saturating_add(1).saturating_mul(PERIOD_MS).saturating_add(MARGIN_MS)
 }
 
 impl Fact {
@@ -105,10 +116,10 @@ impl Fact {
     }
 
     pub(crate) fn expires_at_ms(&self) -> u64 {
-        remembered_until_ms(match self {
-            Fact::Run(run) => run.cell_of(&run.count),
-            Fact::Cancellation(cancellation) => cancellation.cell,
-        })
+        match self {
+            Fact::Run(run) => run.remembered_until_ms(),
+            Fact::Cancellation(cancellation) => remembered_until_ms(cancellation.cell),
+        }
     }
 
     pub(crate) fn to_member(&self) -> Vec<u8> {
@@ -116,7 +127,7 @@ impl Fact {
         let (first, writer, salt) = match self {
             Fact::Cancellation(it) => (it.cell.period, it.cell.writer, it.salt),
             Fact::Run(run) => {
-                member.extend(RUN);
+                member.extend(if run.has_short_period { RUN_OF_SHORT_PERIOD } else { RUN });
                 member.extend(run.token.to_le_bytes());
                 [run.user, run.tag.stamp.0].into_iter().for_each(|it| put_varint(&mut member, it));
                 (run.expires_at_ms, run.tag.replica, run.salt)
@@ -127,11 +138,15 @@ impl Fact {
         }
         self.count().put(&mut member);
         member.extend(salt.to_le_bytes());
+        if let Fact::Run(Run { needed_until_ms: until_ms @ 1.., .. }) = self {
+            put_varint(&mut member, *until_ms);
+        }
         member
     }
 
     pub(crate) fn of_member(member: &[u8]) -> Result<Fact, Malformed> {
-        let of_run = member.strip_prefix(RUN);
+        let has_short_period = member.starts_with(RUN_OF_SHORT_PERIOD);
+        let of_run = member.strip_prefix(if has_short_period { RUN_OF_SHORT_PERIOD } else { RUN });
         let mut reader = Reader::new(of_run.unwrap_or(member));
         let head = match of_run {
             Some(_) => Some((reader.array()?, reader.varint()?, Stamp(reader.varint()?))),
@@ -143,7 +158,17 @@ impl Fact {
         Ok(match head {
             Some((token, user, stamp)) => {
                 let (token, tag) = (u64::from_le_bytes(token), Tag::new(stamp, writer));
-                Fact::Run(Run { token, salt, user, tag, expires_at_ms: first, count })
+                let (expires_at_ms, needed_until_ms) = (first, reader.varint().unwrap_or(0));
+                Fact::Run(Run {
+                    token,
+                    salt,
+                    user,
+                    tag,
+                    expires_at_ms,
+                    has_short_period,
+                    needed_until_ms,
+                    count,
+                })
             }
             None => {
                 let cell = RepeatedCell { writer, opened: count.opened, period: first };

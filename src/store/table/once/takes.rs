@@ -104,6 +104,20 @@ impl Takes {
         }
         refund
     }
+
+    /// Has `all` forget the increments whose time is over. What was refunded for these stays so,
+    /// although later calls of [`Takes::refund`] no longer find that surplus.
+    pub(super) fn expire_in(&mut self, key: &CounterId, all: &mut Repeated, now_ms: u64) {
+        let mut none = VecDeque::new();
+        let takes = self.by_key.get_mut(key).unwrap_or(&mut none);
+        for take in takes.iter_mut() {
+            take.refunded = &take.refunded - &all.surplus_in(&take.progress, &take.sums);
+        }
+        all.expire(now_ms);
+        for take in takes {
+            take.refunded += &all.surplus_in(&take.progress, &take.sums);
+        }
+    }
 }
 
 impl Take {

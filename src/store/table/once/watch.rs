@@ -17,13 +17,13 @@ use std::sync::atomic::Ordering::Relaxed;
 
 /// Maximum number of expired pages that leave the index while their shard is locked once.
 const EXPIRED_AT_ONCE: usize = 4_096;
-/// The approximate memory of a token that has keys of its own, and of a repeated command.
+/// The approximate memory of a token that has keys of its own.
 const KEYED_TOKEN_BYTES: u64 = 400;
-const REPEAT_BYTES: u64 = 1_000;
 
 /// How many tokens of ONCE a node has, including those of other nodes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TokenUsage {
+    /// Each command that has run more than once counts as a further token.
     pub tokens: u64,
     /// Their approximate memory, without large replies.
     pub bytes: u64,
@@ -38,6 +38,7 @@ pub struct TokenState {
     /// Finds tokens in their pages. No other lock is taken while this one is held.
     index: Mutex<TokenIndex>,
     peers_read_pages: AtomicBool,
+    peers_know_short_periods: AtomicBool,
     /// The commands that have run more than once under a token.
     pub(crate) repeats: Repeats,
     /// The records that have large replies.
@@ -84,6 +85,19 @@ impl Tokens<'_> {
     pub fn set_peers_read_pages(self, all_read_them: bool) {
         if self.keyspace.once.peers_read_pages.load(Relaxed) != all_read_them {
             self.keyspace.once.peers_read_pages.store(all_read_them, Relaxed);
+        }
+    }
+
+    /// Whether new counts may have short periods, in which 0.5.0 cancels nothing.
+    pub(crate) fn has_short_periods(self) -> bool {
+        let once = &self.keyspace.once;
+        once.peers_know_short_periods.load(Relaxed) && !once.repeats.has_many_cancellers()
+    }
+
+    /// Tells the store whether all other members cancel repeated increments in short periods.
+    pub fn set_peers_know_short_periods(self, all_know_them: bool) {
+        if self.keyspace.once.peers_know_short_periods.load(Relaxed) != all_know_them {
+            self.keyspace.once.peers_know_short_periods.store(all_know_them, Relaxed);
         }
     }
 
@@ -159,14 +173,14 @@ impl Tokens<'_> {
             let entry = shard.find(KeyRef::new(TOKENS, &name).hash, &name);
             entry.is_none_or(|entry| !entry.flags.has(VISIBLE))
         };
-        let repeats = self.keyspace.once.repeats.len() as u64;
+        let (repeats, repeat_bytes) = self.keyspace.once.repeats.len_and_bytes();
         let mut index = self.keyspace.once.index.lock();
         (0..EXPIRED_AT_ONCE).take_while(|_| index.remove_expired(now_ms, is_gone)).count();
         index.shrink();
         let keyed = keys.saturating_sub(index.page_count());
         TokenUsage {
-            tokens: index.tokens + keyed,
-            bytes: index.bytes() + keyed * KEYED_TOKEN_BYTES + repeats * REPEAT_BYTES,
+            tokens: index.tokens + keyed + repeats,
+            bytes: index.bytes() + keyed * KEYED_TOKEN_BYTES + repeat_bytes,
             token_seconds: index.token_seconds,
         }
     }
