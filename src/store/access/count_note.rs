@@ -20,7 +20,7 @@ use headcount_base::codec::{Malformed, Reader, put_bytes, put_varint, put_varint
 use headcount_base::decimal::Decimal;
 use headcount_base::derived_key::Derived;
 use headcount_base::{Name, Replica, Stamp, Tag};
-use headcount_crdt::{Counting, Field, LocalContribution, LocalFloat, MemberDeadline, Score};
+use headcount_crdt::{Counting, Field, Key, LocalContribution, LocalFloat, MemberDeadline, Score};
 use smallvec::SmallVec;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -314,6 +314,8 @@ impl ScopeTokens<'_, '_> {
 impl Entry {
     /// The number of cells in the string, field or score to which an amount was added.
     fn cell_count(&self, amount: &Increment, me: Replica, now_ms: u64) -> usize {
+        let in_key =
+            |key: &Key| key.incarnations().iter().map(|it| it.counter().cell_count()).sum();
         match (amount, self.key()) {
             (Increment::Field(name, _) | Increment::FieldFraction(name, _), _) => {
                 self.values::<Field>(name, now_ms).iter().map(Field::cell_count).sum()
@@ -321,8 +323,10 @@ impl Entry {
             (Increment::Score(name, _), _) => {
                 self.values::<Score>(name, now_ms).iter().map(Score::cell_count).sum()
             }
-            (_, Some(key)) => key.incarnations().iter().map(|it| it.counter().cell_count()).sum(),
-            (_, None) => self.count(me).map_or(0, |count| count.cells.len()),
+            (_, Some(key)) => in_key(key),
+            (_, None) => {
+                self.count(me).map_or_else(|| in_key(&self.to_key(me)), |it| it.cells.len())
+            }
         }
     }
 
