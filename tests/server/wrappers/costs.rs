@@ -57,7 +57,7 @@ fn memory_is_linear_in_the_number_of_keys_and_members() {
                 let reply = print::redis_cli(&client.call(request).expect("a reply"));
                 assert!(!reply.contains("(error)"), "{start} within {nesting:?}: {reply}");
             }
-            let grown = resident_peak() - before;
+            let grown = resident_peak().saturating_sub(before);
             let most = BYTES_OF_EACH * MANY as u64;
             assert!(grown < most, "{start} within {nesting:?} takes {grown} bytes");
         }
