@@ -14,6 +14,10 @@ use serde_json::Value;
 use std::fmt;
 
 const TOKEN: &str = "idempotency-key";
+const NO_TOKEN: &str = "this request takes no `Idempotency-Key`";
+/// Proxies forward the headers of the clients that they limit.
+const NO_TOKEN_FOR_LIMITS: &str = "this request takes no `Idempotency-Key`, because a client that \
+    repeats one would never be limited. To retry safely, give the request an `id`";
 const SYNCED: &str = "synced";
 /// The longest timeout of `synced`. The error has to come before the request's own time is over.
 const SYNCED_MAX_MS: u32 = 20_000;
@@ -29,17 +33,18 @@ struct Accepted {
     names: &'static [&'static str],
     /// Whether a parameter may be repeated.
     is_list: bool,
-    /// Whether the route writes. Then it takes an `Idempotency-Key`, and its parameters may also be
-    /// the fields of a JSON body.
+    /// Whether the route writes. Then its parameters may also be the fields of a JSON body.
     writes: bool,
+    /// Why the route takes no `Idempotency-Key`; `None` if it takes one.
+    token_refusal: Option<&'static str>,
 }
 
 const fn reads(names: &'static [&'static str]) -> Accepted {
-    Accepted { names, is_list: false, writes: false }
+    Accepted { names, is_list: false, writes: false, token_refusal: Some(NO_TOKEN) }
 }
 
 const fn writes(names: &'static [&'static str]) -> Accepted {
-    Accepted { writes: true, ..reads(names) }
+    Accepted { writes: true, token_refusal: None, ..reads(names) }
 }
 
 /// Returns the inputs of a route. One that is not listed here has none.
@@ -53,13 +58,17 @@ fn accepted(method: &str, path: &str) -> Accepted {
             reads(&[SYNCED])
         }
         ("GET", ["limits", _]) => reads(&["max", "seconds", SYNCED]),
-        ("POST", ["limits", _]) => writes(&["max", "seconds", "by", "id", "force"]),
+        ("POST", ["limits", _]) => Accepted {
+            token_refusal: Some(NO_TOKEN_FOR_LIMITS),
+            ..writes(&["max", "seconds", "by", "id", "force"])
+        },
         ("DELETE", ["limits", _]) => writes(&["max", "seconds", "id"]),
         ("GET", ["online", _]) => reads(&["cursor", "limit", SYNCED]),
         ("PUT", ["online", _, _]) => writes(&["ttl"]),
         ("DELETE", ["online", _, _]) => writes(&["after"]),
         ("GET", ["history", _]) => reads(&["from", "to", "step", "aggregation", SYNCED]),
         ("GET", ["events"]) => Accepted { is_list: true, ..reads(&["key", "members"]) },
+        ("GET", ["members"]) => reads(&["key"]),
         ("GET", ["ready"]) => reads(&["for", "max-lag"]),
         ("GET", ["overview"]) => reads(&["after_ms"]),
         _ => reads(&[]),
@@ -122,15 +131,15 @@ impl Accepted {
     fn token(self, headers: &HeaderMap) -> Result<Option<Vec<u8>>, Failure> {
         let tokens: Vec<_> = headers.get_all(TOKEN).iter().collect();
         let similar = || headers.keys().find(|name| name.as_str().contains("idempoten"));
-        let reason = match tokens[..] {
-            [] => match similar() {
+        let reason = match (&tokens[..], self.token_refusal) {
+            ([], _) => match similar() {
                 None => return Ok(None),
                 Some(name) => format!("unknown header `{name}`: did you mean `Idempotency-Key`?"),
             },
-            _ if !self.writes => "this request takes no `Idempotency-Key`".to_owned(),
+            (_, Some(refusal)) => refusal.to_owned(),
             // All requests of a client that has failed to create its tokens would count as one.
-            [token] if token.is_empty() => "`Idempotency-Key` is empty".to_owned(),
-            [token] => return Ok(Some(token.as_bytes().to_vec())),
+            ([token], _) if token.is_empty() => "`Idempotency-Key` is empty".to_owned(),
+            ([token], _) => return Ok(Some(token.as_bytes().to_vec())),
             _ => "`Idempotency-Key` is repeated".to_owned(),
         };
         Err(Failure::bad_request(reason))

@@ -1,4 +1,4 @@
-//! Server-sent events with the current counts of a few keys, or with the [`members`] of one.
+//! Server-sent events with the current counts of a few keys, or with the [members](mod@members) of one.
 //!
 //! All pages that show the same keys share one *watch*, which asks for the counts twice a second.
 //! So a thousand viewers cost no more than one.
@@ -7,6 +7,7 @@ use super::access::Credentials;
 use super::count::Count;
 use super::counts::{self, CountReader, Reading};
 use super::error::Failure;
+use super::inputs::Inputs;
 use super::members;
 use super::parameters::Query;
 use super::permits::ViewerPermit;
@@ -15,10 +16,11 @@ use axum::extract::{FromRequestParts, State};
 use axum::http::request::Parts;
 use axum::http::{StatusCode, header};
 use axum::response::sse::{Event, KeepAlive, Sse};
-use axum::response::{IntoResponse, Response};
+use axum::response::{IntoResponse, Redirect, Response};
 use futures_util::stream::unfold;
 use futures_util::{Stream, StreamExt};
 use parking_lot::Mutex;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::json;
 use std::collections::{HashMap, VecDeque};
 use std::convert::Infallible;
@@ -48,21 +50,52 @@ type Subject = (Credentials, Vec<String>);
 #[derive(Default)]
 pub(crate) struct Watches(Mutex<HashMap<Subject, watch::Sender<Vec<Reading>>>>);
 
-/// Sends the count of each key `key=…`, and again whenever it changes; or the members of the key
-/// `members=…`, and their joins and leaves.
+/// Sends the count of each key `key=…`, and again whenever it changes.
 ///
-/// A browser's `EventSource` gives up for good after any status but 200. So if a failure is
-/// temporary, it gets an empty stream with the time after which it tries again.
-pub(crate) async fn stream(
+/// `members=…` is only redirected. Proxies publish this path for its counts, and must not publish
+/// names with it.
+pub(crate) async fn counts(
     State(app): State<Arc<App>>,
     Query(pairs): Query<Vec<(String, String)>>,
-    mut request: Parts,
+    request: Parts,
 ) -> Result<Response, Failure> {
+    if let Some((_, key)) = pairs.iter().find(|(name, _)| name == "members") {
+        if pairs.len() > 1 {
+            return Err(Failure::bad_request(
+                "`members` cannot be repeated or combined with `key`",
+            ));
+        }
+        let location = format!("members?key={}", utf8_percent_encode(key, NON_ALPHANUMERIC));
+        return Ok(Redirect::permanent(&location).into_response());
+    }
+    stream(app, Shown::Counts(pairs.into_iter().map(|(_, key)| key).collect()), request).await
+}
+
+/// Sends the members of the key `key=…`, and their joins and leaves.
+pub(crate) async fn members(
+    State(app): State<Arc<App>>,
+    inputs: Inputs,
+    request: Parts,
+) -> Result<Response, Failure> {
+    let key = inputs.get("key", "a string", |_: &String| true)?;
+    let key = key.ok_or_else(|| Failure::bad_request("`key` is missing"))?;
+    stream(app, Shown::Members(key), request).await
+}
+
+/// What a stream shows, and of which keys.
+enum Shown {
+    Counts(Vec<String>),
+    Members(String),
+}
+
+/// A browser's `EventSource` gives up for good after any status but 200. So if a failure is
+/// temporary, it gets an empty stream with the time after which it tries again.
+async fn stream(app: Arc<App>, shown: Shown, mut request: Parts) -> Result<Response, Failure> {
     let accepts = request.headers.get(header::ACCEPT).and_then(|accepted| accepted.to_str().ok());
     if !accepts.is_some_and(|accepted| accepted.contains("text/event-stream")) {
-        return start(app, pairs, &mut request).await;
+        return start(app, shown, &mut request).await;
     }
-    match timeout(START_MAX, start(app, pairs, &mut request)).await {
+    match timeout(START_MAX, start(app, shown, &mut request)).await {
         Ok(Err(failure)) if failure.reason == TOO_MANY => Ok(retry(RETRY_WHEN_FULL, TOO_MANY)),
         Ok(Err(Failure { status: StatusCode::INSUFFICIENT_STORAGE, reason })) => {
             Ok(retry(RETRY_WHEN_FULL, &reason))
@@ -73,30 +106,22 @@ pub(crate) async fn stream(
     }
 }
 
-async fn start(
-    app: Arc<App>,
-    pairs: Vec<(String, String)>,
-    request: &mut Parts,
-) -> Result<Response, Failure> {
+async fn start(app: Arc<App>, shown: Shown, request: &mut Parts) -> Result<Response, Failure> {
     let Commands { connection, credentials, permit } =
         Commands::from_request_parts(request, &app).await?;
-    let wants_members = pairs.iter().any(|(name, _)| name == "members");
-    let mut keys: Vec<String> = pairs.into_iter().map(|(_, key)| key).collect();
-    if wants_members && keys.len() > 1 {
-        return Err(Failure::bad_request("`members` cannot be repeated or combined with `key`"));
-    }
-    if !(1..=KEYS_MAX).contains(&keys.len()) {
-        let reason =
-            format!("name 1 to {KEYS_MAX} keys, as in ?key=a&key=b, or one as in ?members=a");
-        return Err(Failure::bad_request(reason));
+    if matches!(&shown, Shown::Counts(keys) if !(1..=KEYS_MAX).contains(&keys.len())) {
+        return Err(Failure::bad_request(format!("name 1 to {KEYS_MAX} keys, as in ?key=a&key=b")));
     }
     let permit = app.permits.admit_viewer(permit);
     let permit = permit.ok_or_else(|| Failure::new(StatusCode::SERVICE_UNAVAILABLE, TOO_MANY))?;
-    if wants_members {
-        return Ok(respond(
-            members::follow(app, connection, (credentials, keys.remove(0)), permit).await?,
-        ));
-    }
+    let keys = match shown {
+        Shown::Counts(keys) => keys,
+        Shown::Members(key) => {
+            return Ok(respond(
+                members::follow(app, connection, (credentials, key), permit).await?,
+            ));
+        }
+    };
     let subject = (credentials.clone(), keys.clone());
     let addr = client_address(request);
     let query = counts::CountsQuery { app: app.clone(), addr, credentials, keys: keys.clone() };

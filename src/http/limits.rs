@@ -14,9 +14,6 @@ use serde_json::json;
 
 /// What a quoted string in a header field cannot contain.
 const UNQUOTED: &AsciiSet = &CONTROLS.add(b'"').add(b'\\').add(b'%');
-/// The prefix of the holder's name for an `Idempotency-Key`, so that the name differs from any
-/// `id`.
-const TOKEN_PREFIX: &[u8] = b"once:";
 
 /// The arguments of LIMIT.
 struct LimitRequest<'a> {
@@ -49,24 +46,13 @@ pub(crate) async fn ask(
 }
 
 /// Takes an amount. The status is 429 if the limit does not allow it.
-///
-/// With an `Idempotency-Key`, ONCE repeats the first reply, and refuses another request under the
-/// same token. But ONCE would also repeat a refusal after `Retry-After` has passed, and a retry on
-/// a node that lacks the record would take again. So the amount is held by a name that the token
-/// gives, with which LIMIT itself counts once, and a refused request is repeated without ONCE.
 pub(crate) async fn take(
     Path(key): Path<String>,
     inputs: Inputs,
     mut commands: Commands,
 ) -> Result<Response, Failure> {
-    let mut request = LimitRequest::of(&key, &inputs)?;
-    if request.id.is_none() && request.by > 0 {
-        request.id = inputs.token.as_ref().map(|token| [TOKEN_PREFIX, token].concat());
-    }
-    let mut answer = request.send(&mut commands.connection, &inputs).await?;
-    if inputs.token.is_some() && request.is_refused(&answer) {
-        answer = request.send(&mut commands.connection, &Inputs::default()).await?;
-    }
+    let request = LimitRequest::of(&key, &inputs)?;
+    let answer = request.send(&mut commands.connection, &inputs).await?;
     Ok(request.respond(&mut commands.connection, &answer).await)
 }
 

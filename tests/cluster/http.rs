@@ -110,7 +110,7 @@ fn expiry_and_retries_work_through_another_group() {
             assert_eq!(counter["value"], 2, "{counter}");
             assert!(counter["ttl_ms"].as_u64().is_some_and(|ms| ms <= 900_000), "{counter}");
         }
-        let limit = body("POST /limits/rate{a}?max=3&seconds=900", "Idempotency-Key: b\r\n");
+        let limit = body("POST /limits/rate{a}?max=3&seconds=900&id=b", "");
         assert_eq!(limit["left"], 2, "{limit}");
     }
 }
@@ -129,7 +129,7 @@ fn a_retry_on_the_other_side_of_a_partition_counts_once() {
     body(ports[0], "POST /counters/c/increment?by=0.25", "");
     for port in ports {
         let counter = body(port, "POST /counters/a/increment?ttl=900", "Idempotency-Key: a\r\n");
-        let limit = body(port, "POST /limits/b?max=3&seconds=900", "Idempotency-Key: b\r\n");
+        let limit = body(port, "POST /limits/b?max=3&seconds=900&id=b", "");
         assert!(counter["value"] == 1 && limit["left"] == 2, "{counter} {limit}");
         body(port, "POST /counters/c/increment?by=2", "Idempotency-Key: c\r\n");
     }
@@ -173,7 +173,7 @@ fn a_list_of_members_ends_while_its_group_is_down() {
     page.await_list(&[]);
     cluster.kill(1);
     assert_eq!(page.receive(), None);
-    Response::to(port, "GET /events?members=a", BROWSER).line_with("retry:");
+    Response::to(port, "GET /members?key=a", BROWSER).line_with("retry:");
 }
 
 #[test]

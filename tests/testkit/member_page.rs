@@ -1,4 +1,4 @@
-//! A client of `/events?members=…` that keeps its list as a web page would.
+//! A client of `/members?key=…` that keeps its list as a web page would.
 
 use crate::patience;
 use serde_json::Value;
@@ -17,7 +17,7 @@ impl MemberPage {
         let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).expect("a connection");
         stream.set_read_timeout(Some(patience())).expect("a timeout");
         // The response to HTTP/1.0 has no chunks.
-        write!(stream, "GET /events?members={key} HTTP/1.0\r\n{headers}\r\n").expect("a server");
+        write!(stream, "GET /members?key={key} HTTP/1.0\r\n{headers}\r\n").expect("a server");
         MemberPage { stream: BufReader::new(stream), members: BTreeSet::new(), is_complete: false }
     }
 

@@ -27,7 +27,7 @@ async function request(url, method = 'GET') {
 function followNextNode() {
   events?.close();
   current = (current + 1) % nodes.length;
-  events = new EventSource(`${nodes[current]}/events?members=${KEY}`);
+  events = new EventSource(`${nodes[current]}/members?key=${KEY}`);
   /** @type {string[]} */
   let list = [];
   events.addEventListener('members', ({ data }) => {

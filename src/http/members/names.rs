@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 const SET_BYTES_MAX: usize = 16 << 20;
 const TOTAL_BYTES_MAX: usize = 128 << 20;
-const TOO_LARGE: &str = "the members of this key take more than 16 MB, too much for a live list: show their number with ?key=";
+const TOO_LARGE: &str = "the members of this key take more than 16 MB, too much for a live list: show their number with /events";
 const TOO_MANY: &str = "live lists of members take too much memory: try again later";
 
 /// Estimates the memory that a member takes in a set or in an event.

@@ -39,7 +39,7 @@ class Gateway(Proxy):
                 self.send_response(status)
                 self.send_header("Access-Control-Allow-Origin", "*")
                 self.end_headers()
-                if self.path.startswith("/events"):
+                if self.path.startswith(("/events", "/members")):
                     has_refused_stream.set()
 
             do_OPTIONS = do_PUT = do_GET

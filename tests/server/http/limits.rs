@@ -1,7 +1,7 @@
 //! Limits over HTTP: bodies, retries and the header fields.
 
 use super::inputs::JSON;
-use super::{request, server, status};
+use super::{request, server};
 
 const LINEARIZABLE: [&str; 4] = ["--appendonly", "yes", "--linearizable-prefix", "exact:"];
 
@@ -37,18 +37,28 @@ fn parameters_may_be_in_the_body() {
 fn a_retry_takes_once_and_a_refusal_is_decided_again() {
     let (server, port) = server(&LINEARIZABLE);
     for key in ["plain", "exact:a"] {
-        let line = format!("POST /limits/{key}?max=3&seconds=900&by=2");
-        let [first, second] = [1, 2].map(|nth| format!("Idempotency-Key: {key}{nth}"));
+        let [first, second] =
+            [1, 2].map(|id| format!("POST /limits/{key}?max=3&seconds=900&by=2&id={id}"));
         for _ in 0..2 {
-            assert_eq!(take(port, &line, &[&first], ""), (200, Some(1)));
-            assert_eq!(take(port, &line, &[&second], ""), (429, Some(1)));
+            assert_eq!(take(port, &first, &[], ""), (200, Some(1)));
+            assert_eq!(take(port, &second, &[], ""), (429, Some(1)));
         }
-        assert_eq!(status(port, &line.replace("by=2", "by=1"), &[&first]), 422);
         assert!(server.connect().call(&["DEL", key]).is_ok());
         for _ in 0..2 {
-            assert_eq!(take(port, &line, &[&second], ""), (200, Some(1)));
+            assert_eq!(take(port, &second, &[], ""), (200, Some(1)));
         }
     }
+}
+
+#[test]
+fn a_client_cannot_pass_by_repeating_an_idempotency_key() {
+    let (_server, port) = server(&[]);
+    for query in ["", "&id=a"] {
+        let line = format!("POST /limits/a?max=1&seconds=900{query}");
+        let (status, _, text) = request(port, &line, &["Idempotency-Key: chosen"], "");
+        assert!(status == 400 && text.contains("an `id`"), "{status} {text}");
+    }
+    assert_eq!(take(port, "GET /limits/a?max=1&seconds=900", &[], ""), (200, Some(1)));
 }
 
 #[test]

@@ -131,14 +131,14 @@ fn a_user_for_public_counts_gets_no_events() {
     allowed.await_list(&["ann"]);
     let login = "Authorization: Bearer page:public";
     let body = |line| request(port, line, &[login], "").2;
-    assert_eq!(status(port, "GET /events?members=room", &[login]), 403);
+    assert_eq!(status(port, "GET /members?key=room", &[login]), 403);
     assert!(body("GET /online/room/ann").contains(r#""online":true,"since":null"#));
     assert!(body("GET /keys/room").contains(r#""events":{"error":"NOPERM"#));
 
     run(&server, "ACL SETUSER page %R~hc:*");
     let mut page = MemberPage::open(port, "room", &format!("{login}\r\n"));
     page.await_list(&["ann"]);
-    for line in ["GET /events?members=room:2", "GET /online/room:2/ann"] {
+    for line in ["GET /members?key=room:2", "GET /online/room:2/ann"] {
         assert_eq!(status(port, line, &[login]), 403, "{line}");
     }
     run(&server, "ACL SETUSER page resetkeys %R~room");
@@ -150,11 +150,12 @@ fn wrong_requests_are_refused() {
     let (server, port) = server(RECORDED);
     run(&server, "SET room:text a");
     for (line, expected, reason) in [
-        ("GET /events?members=other", 400, "events-prefix"),
-        ("GET /events?members=", 400, "events-prefix"),
-        ("GET /events?members=room&members=room:2", 400, "repeated"),
+        ("GET /members?key=other", 400, "events-prefix"),
+        ("GET /members?key=", 400, "events-prefix"),
+        ("GET /members?key=room&key=room:2", 400, "repeated"),
+        ("GET /members", 400, "missing"),
         ("GET /events?key=room&members=room", 400, "combined"),
-        ("GET /events?members=room:text", 409, "WRONGTYPE"),
+        ("GET /members?key=room:text", 409, "WRONGTYPE"),
         ("GET /online/room:text/ann", 409, "WRONGTYPE"),
         ("DELETE /online/room:text/ann?after=1", 409, "WRONGTYPE"),
         ("DELETE /online/room/ann?after=0", 400, "after must be"),
@@ -164,4 +165,14 @@ fn wrong_requests_are_refused() {
         assert!(status == expected && text.contains(reason), "{line}: {status} {text}");
     }
     assert_eq!(get(port, "/online/room/%ff").0, 400);
+}
+
+/// A proxy that publishes `/events` for its counts must not publish names.
+#[test]
+fn the_path_of_counts_shows_no_names() {
+    let (server, port) = server(RECORDED);
+    run(&server, "SADD room:a&b ann");
+    let (status, head, body) = request(port, "HEAD /events?members=room:a%26b", &[], "");
+    assert!(status == 308 && head.contains("location: members?key=room%3aa%26b"), "{head} {body}");
+    MemberPage::open(port, "room%3Aa%26b", "").await_list(&["ann"]);
 }
