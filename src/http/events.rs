@@ -1,4 +1,4 @@
-//! Server-sent events with the current counts of a few keys, or with the [members](mod@members) of one.
+//! Server-sent events with the counts of a few keys, or with the [members](mod@members) of one.
 //!
 //! All pages that show the same keys share one *watch*, which asks for the counts twice a second.
 //! So a thousand viewers cost no more than one.

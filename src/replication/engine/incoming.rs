@@ -5,6 +5,7 @@ use super::ReplicationEngine;
 use super::held_frames::follows_batches;
 use crate::anti_entropy::SecondRound;
 use crate::caller::{Affected, ConnectionId, InputFault, Now};
+use crate::capabilities::Capability;
 use crate::merging::MergedFrame;
 use crate::peers::PeerState;
 use crate::versions::VersionReports;
@@ -329,6 +330,16 @@ impl ReplicationEngine {
         self.peers.note_revived(&merged.revived);
         self.progress.note_merged(states.len() as u64);
         merged
+    }
+
+    /// Tells the store which forms of tokens all members know, and has it cancel and forget the
+    /// commands that ONCE has run twice.
+    pub(super) fn review_tokens(&self, keyspace: &Keyspace, now: Now) {
+        let (members, tokens) = (self.peers.capabilities(), keyspace.tokens());
+        tokens.set_peers_read_pages(members.lacking(Capability::TokenPages).is_none());
+        tokens.set_peers_know_short_periods(members.all_read(Capability::ShortPeriods));
+        keyspace.retries().cancel_repeats(now.wall_ms.get());
+        keyspace.retries().expire_repeats(|| self.data_age_ms(now), now.wall_ms.get());
     }
 
     /// Replicates which commands ONCE has run twice, once this node knows in which epoch it writes.

@@ -235,14 +235,7 @@ impl ReplicationEngine {
         self.peers.limit_stamps(keyspace, slack_ms + until_ms, now);
         keyspace
             .set_stamps_deadlines(self.peers.capabilities().all_read(Capability::MemberDeadlines));
-        keyspace.tokens().set_peers_read_pages(
-            self.peers.capabilities().lacking(Capability::TokenPages).is_none(),
-        );
-        keyspace.tokens().set_peers_know_short_periods(
-            self.peers.capabilities().all_read(Capability::ShortPeriods),
-        );
-        keyspace.retries().cancel_repeats(now.wall_ms.get());
-        keyspace.retries().expire_repeats(|| self.data_age_ms(now), now.wall_ms.get());
+        self.review_tokens(keyspace, now);
         self.reset_if_due(keyspace, now);
         self.settle_epoch(keyspace, now);
         self.record_repeats(keyspace, now);

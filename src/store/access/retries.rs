@@ -21,7 +21,7 @@ use std::collections::BTreeSet;
 
 /// A larger string is no counter but a bitmap or the like, and is not remembered when it is taken.
 const TAKEN_BYTES_MAX: usize = 16 << 10;
-/// The longest time for which a node that lacks writes keeps repeated commands beyond their periods.
+/// For how long at most a node that lacks writes keeps repeated commands beyond their periods.
 const EXPIRY_DELAY_MAX_MS: u64 = 86_400_000;
 
 /// Finds, cancels and records the commands that have run more than once under a token.
