@@ -1,4 +1,4 @@
-//! Settings of the idempotency tokens of ONCE: their number, memory, retention time and replies.
+//! Settings of the idempotency tokens of ONCE: their number, memory and retention time.
 
 use crate::Config;
 
@@ -8,17 +8,11 @@ pub struct Once {
     pub tokens_max: u64,
     /// See [`Config::tokens_limit_bytes`].
     pub tokens_max_bytes: u64,
-    pub replies_max_bytes: u64,
 }
 
 impl Default for Once {
     fn default() -> Once {
-        Once {
-            retention_s: 86_400,
-            tokens_max: 1_000_000_000,
-            tokens_max_bytes: 1 << 30,
-            replies_max_bytes: 64 << 20,
-        }
+        Once { retention_s: 86_400, tokens_max: 1_000_000_000, tokens_max_bytes: 1 << 30 }
     }
 }
 

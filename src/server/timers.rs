@@ -22,8 +22,6 @@ const STEP_ENTRIES: usize = 1000;
 const SAMPLE: Duration = Duration::from_millis(100);
 /// Interval at which deferred memory is freed.
 const GARBAGE: Duration = Duration::from_millis(100);
-/// Interval at which the surplus of ONCE's large replies is dropped.
-const REPLIES: Duration = Duration::from_millis(100);
 /// Poll interval while a running script delays clients that wait for keys.
 const SERVING: Duration = Duration::from_millis(10);
 /// Interval at which a node with Sentinel clients checks which node is the primary.
@@ -63,7 +61,6 @@ pub(crate) fn start(node: &Arc<Node>) -> JoinSet<()> {
     timers.spawn_local(free_garbage(node.clone(), beat));
     timers.spawn_local(serve_waiting(node.clone()));
     timers.spawn_local(sample(node.clone(), beat));
-    timers.spawn_local(drop_replies(node.clone(), beat));
     timers.spawn_local(announce_primary(node.clone(), beat));
     timers.spawn_local(crate::recording::record(node.clone(), beat.every(RECORDING)));
     timers.spawn_local(close_idle(node.clone(), beat));
@@ -179,24 +176,8 @@ async fn free_garbage(node: Arc<Node>, beat: Beat) {
     }
 }
 
-/// Drops the oldest of the large replies that ONCE has stored, while they take too much memory.
-/// Also tells the store how much of `maxmemory` is left.
-async fn drop_replies(node: Arc<Node>, beat: Beat) {
-    let mut ticks = beat.every(REPLIES);
-    loop {
-        ticks.tick().await;
-        let used_bytes = node.counted_memory().bytes;
-        let max_bytes = node.config().maxmemory_bytes;
-        node.keyspace.memory.set((max_bytes > 0).then_some(MemoryUse { used_bytes, max_bytes }));
-        while !node.is_loading()
-            && node.keyspace.tokens().drop_surplus_reply(&node.config(), unix_ms())
-        {
-            tokio::task::coop::consume_budget().await;
-        }
-    }
-}
-
-/// Samples the rates that INFO reports, and measures the memory of all clients.
+/// Samples the rates that INFO reports, measures the memory of all clients, and tells the store
+/// how much of `maxmemory` is left.
 async fn sample(node: Arc<Node>, beat: Beat) {
     let mut ticks = beat.every(SAMPLE);
     loop {
@@ -216,6 +197,8 @@ async fn sample(node: Arc<Node>, beat: Beat) {
         let limit_bytes = config.maxmemory_bytes;
         let counted_bytes = node.counted_memory().bytes;
         let over = limit_bytes != 0 && counted_bytes > limit_bytes;
+        let memory = MemoryUse { used_bytes: counted_bytes, max_bytes: limit_bytes };
+        node.keyspace.memory.set((limit_bytes > 0).then_some(memory));
         node.timer_stats.record_memory_excess(over, std::time::Instant::now());
     }
 }

@@ -1,5 +1,5 @@
-//! ONCE on one node: which commands run under a token, what a retry returns, and which replies are
-//! not kept.
+//! ONCE on one node: which commands run under a token, what a retry returns, and how much memory
+//! tokens may take.
 
 use crate::support::{Kind, Server, eventually, show};
 use crate::topology::{Cluster, Topology};
@@ -279,9 +279,6 @@ fn of_retries_at_one_time_one_runs() {
     assert!((0..200).all(|at| call(&mut client, &format!("GET k{at}")) == "\"1\""));
 }
 
-const DROPPED: &str =
-    "(error) NOREPLY the command has run under this token, but its reply is no longer kept";
-
 /// Pops 100 kB under a token, from a list that was just given them.
 fn pop_large(client: &mut Client, token: usize) -> String {
     call(client, &format!("RPUSH l {}", "x".repeat(100_000)));
@@ -292,67 +289,46 @@ fn bytes_of(server: &Server, field: &str) -> u64 {
     server.info(field).and_then(|bytes| bytes.parse().ok()).expect("a number")
 }
 
-fn wait_for_replies_within(server: &Server, bytes: u64) {
-    eventually("replies are dropped", || bytes_of(server, "headcount_once_replies_bytes") <= bytes);
-}
-
 #[test]
-fn the_oldest_large_replies_are_dropped_but_their_commands_do_not_run_again() {
+fn large_replies_are_kept_and_count_in_the_memory_of_tokens() {
     for user in ["default", "ann"] {
-        let flags = ["--once-replies-max-size", "500kb", "--appendonly", "yes"];
+        let flags = ["--once-tokens-max-memory", "2mb", "--appendonly", "yes"];
         let mut server = Server::headcount(&flags);
         let mut client = server.connect();
-        call(&mut client, "ACL SETUSER ann on nopass +@all ~l ~n");
+        call(&mut client, "ACL SETUSER ann on nopass +@all ~l");
         call(&mut client, &format!("AUTH {user} any"));
-        call(&mut client, "ONCE small INCR n");
-        let before = bytes_of(&server, "used_memory");
-        let replies: Vec<String> = (0..100).map(|token| pop_large(&mut client, token)).collect();
-        wait_for_replies_within(&server, 500 << 10);
-        eventually("memory is freed", || bytes_of(&server, "used_memory") < before + 5_000_000);
-        call(&mut client, "RPUSH l next");
-        assert_eq!(call(&mut client, "ONCE t0 LPOP l"), DROPPED);
-        assert_eq!(call(&mut client, "ONCE t99 LPOP l"), replies[99]);
-        assert_eq!(call(&mut client, "ONCE small INCR n"), "(integer) 1");
-        assert!(call(&mut client, "ONCE t0 INCR n").contains("another command"));
+        let replies = (0..100).map(|token| pop_large(&mut client, token));
+        let replies: Vec<String> = replies.take_while(|reply| reply.len() > 100_000).collect();
+        assert!((9..=20).contains(&replies.len()), "{} replies", replies.len());
+        eventually("they count", || bytes_of(&server, "headcount_once_tokens_bytes") > 1_800_000);
+        assert!(call(&mut client, "ONCE new LPOP l").contains("once-tokens-max-memory"));
+        assert_eq!(call(&mut client, "LLEN l"), "(integer) 1", "a refused pop takes nothing");
 
         server.send_signal(Signal::TERM);
         server.start_again();
         let mut client = server.connect();
-        assert!(bytes_of(&server, "headcount_once_replies_bytes") > 100_000, "they are loaded");
-        assert_eq!(call(&mut client, "ONCE t0 LPOP l"), DROPPED);
-        call(&mut client, "CONFIG SET once-replies-max-size 0");
-        wait_for_replies_within(&server, 0);
-        assert_eq!(call(&mut client, "ONCE t99 LPOP l"), DROPPED);
-        assert_eq!(call(&mut client, "LRANGE l 0 -1"), "1) \"next\"");
+        assert!(bytes_of(&server, "headcount_once_replies_bytes") > 1_800_000, "they are loaded");
+        for (token, reply) in replies.iter().enumerate() {
+            assert!(call(&mut client, &format!("ONCE t{token} LPOP l")) == *reply);
+        }
     }
 }
 
 #[test]
-fn large_replies_leave_most_of_maxmemory_to_keys() {
-    let server = Server::headcount(&[]);
-    let mut client = server.connect();
-    let max = bytes_of(&server, "used_memory") + 6_000_000;
-    call(&mut client, &format!("CONFIG SET maxmemory {max}"));
-    for token in 0..150 {
-        assert!(pop_large(&mut client, token).len() > 100_000, "request {token} is refused");
-    }
-    wait_for_replies_within(&server, max / 4);
-}
-
-#[test]
-fn flushall_drops_the_large_replies_on_all_nodes() {
+fn a_large_reply_outlasts_flushall_and_ends_with_its_token() {
     let cluster = Cluster::start(Topology::ThreeNodes);
     let mut client = cluster.nodes[0].connect();
     let reply = pop_large(&mut client, 0);
+    call(&mut client, &format!("RPUSH l {}", "x".repeat(100_000)));
+    call(&mut client, "ONCE short RETENTION 1 LPOP l");
     assert_eq!(call(&mut client, "WAIT 2 0"), "(integer) 2");
-    let mut other = cluster.nodes[1].connect();
-    assert_eq!(call(&mut other, "ONCE t0 LPOP l"), reply);
-    assert_eq!(call(&mut other, "FLUSHALL"), "OK");
+    assert_eq!(call(&mut cluster.nodes[1].connect(), "FLUSHALL"), "OK");
     for node in &cluster.nodes {
-        wait_for_replies_within(node, 0);
-        assert_eq!(call(&mut node.connect(), "ONCE t0 LPOP l"), DROPPED);
+        eventually("one reply has ended", || {
+            bytes_of(node, "headcount_once_replies_bytes") < 150_000
+        });
+        assert!(call(&mut node.connect(), "ONCE t0 LPOP l") == reply);
     }
-    assert_eq!(pop_large(&mut other, 1), call(&mut other, "ONCE t1 LPOP l"));
 }
 
 /// The client's connection breaks before the reply arrives. (`tests/cluster/lists.rs` has the retry

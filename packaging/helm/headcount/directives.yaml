@@ -215,7 +215,7 @@ mptcp: inert
 no-appendfsync-on-rewrite: inert
 node-forget-after: number
 notify-keyspace-events: string
-once-replies-max-size: number
+once-replies-max-size: inert
 once-retention: number
 once-tokens-max-memory: number
 once-tokens-max: number

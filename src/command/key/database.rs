@@ -103,7 +103,6 @@ fn flushall(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         (Vec::from_iter(every_database(call)), !call.node.config().save_points().is_empty());
     let is_done = flush(call, &all, saves);
     call.keys.external().clear_writers();
-    call.node.keyspace.once.large_replies.give_up_all();
     if is_done {
         save_flushed(call);
     }

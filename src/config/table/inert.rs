@@ -139,6 +139,7 @@ pub(crate) const WITHOUT_EFFECT: DirectiveSection = DirectiveSection {
         hidden("min-string-size-avoid-copy-reply-threaded", "65536"),
         hidden("mptcp", "no"),
         inert("no-appendfsync-on-rewrite", "no"),
+        hidden("once-replies-max-size", "67108864"),
         inert("oom-score-adj", "no"),
         list("oom-score-adj-values", "0 200 800"),
         hidden("prefetch-batch-max-size", "16"),

@@ -61,13 +61,6 @@ whatever the policy, because the keys would disappear from all nodes.",
             "Number of keys that are sampled to choose one for eviction.",
         ),
         Directive::new(
-            "once-replies-max-size",
-            AtRunTime,
-            number!(once.replies_max_bytes, Memory, 0..=ULONG_MAX),
-            "Maximum size of all replies above 1 kB that ONCE keeps, and at most a quarter of maxmemory. Beyond it,
-the oldest are dropped. Their tokens stay: a retry gets the error NOREPLY, and does not run again.",
-        ),
-        Directive::new(
             "once-retention",
             AtRunTime,
             number!(once.retention_s, Plain, 1..=INT_MAX),

@@ -43,7 +43,9 @@ struct Counts {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct TokenStatistics {
     pub tokens: u64,
+    /// Their memory, and the part of it that large replies take.
     pub bytes: u64,
+    reply_bytes: u64,
     /// By how many the tokens have grown in the last [`TREND_MS`].
     growth: u64,
     /// The number at which they level off, if new ones keep coming as in that time.
@@ -51,20 +53,19 @@ pub struct TokenStatistics {
 }
 
 impl TokenStatistics {
-    /// The number of tokens like the present ones that fit into their memory.
-    fn fitting(&self, config: &Config) -> u64 {
-        let (bytes, tokens) = match self.tokens < FEW_TOKENS {
-            true => (self.bytes.max(USUAL_TOKEN_BYTES * FEW_TOKENS), FEW_TOKENS),
-            false => (self.bytes.max(1), self.tokens),
-        };
-        let fitting =
-            u128::from(config.tokens_limit_bytes()) * u128::from(tokens) / u128::from(bytes);
-        u64::try_from(fitting).unwrap_or(u64::MAX)
+    /// The average memory of a token, without large replies.
+    fn token_bytes(&self) -> u64 {
+        let bytes = self.bytes - self.reply_bytes;
+        match self.tokens < FEW_TOKENS {
+            true => bytes.div_ceil(FEW_TOKENS).max(USUAL_TOKEN_BYTES),
+            false => bytes.div_ceil(self.tokens).max(1),
+        }
     }
 
     /// The limit that a busy user reaches first, and the number of tokens at which that happens.
     pub fn limit(&self, config: &Config) -> (TokenLimit, u64) {
-        let fitting = self.fitting(config);
+        let reply_bytes = self.reply_bytes.checked_div(self.tokens).unwrap_or(0);
+        let fitting = config.tokens_limit_bytes() / (self.token_bytes() + reply_bytes);
         match fitting - fitting / RESERVED_PART {
             unreserved if unreserved < config.once.tokens_max => (TokenLimit::Memory, unreserved),
             _ => (TokenLimit::Number, config.once.tokens_max),
@@ -80,16 +81,18 @@ impl TokenStatistics {
 
 impl Counts {
     fn statistics(&self) -> TokenStatistics {
-        let TokenUsage { tokens, bytes, token_seconds } = self.counted;
+        let TokenUsage { tokens, bytes, reply_bytes, token_seconds } = self.counted;
         let first = self.samples.front().map_or(self.counted, |(_, first)| *first);
         let level = token_seconds.wrapping_sub(first.token_seconds) / (TREND_MS / 1000);
-        TokenStatistics { tokens, bytes, growth: tokens.saturating_sub(first.tokens), level }
+        let (bytes, growth) = (bytes + reply_bytes, tokens.saturating_sub(first.tokens));
+        TokenStatistics { tokens, bytes, reply_bytes, growth, level }
     }
 
-    fn of_user(&mut self, user: &[u8], now_ms: u64) -> u64 {
-        let Some(buckets) = self.of_users.get_mut(user) else { return 0 };
+    /// The tokens that a user has stored on this node, and the size of their large replies.
+    fn of_user(&mut self, user: &[u8], now_ms: u64) -> (u64, u64) {
+        let Some(buckets) = self.of_users.get_mut(user) else { return (0, 0) };
         buckets.retain(|bucket| bucket.expires_at_ms > now_ms);
-        buckets.iter().map(|bucket| bucket.tokens).sum()
+        buckets.iter().fold((0, 0), |sums, it| (sums.0 + it.tokens, sums.1 + it.reply_bytes))
     }
 }
 
@@ -98,6 +101,7 @@ impl Counts {
 struct ExpiryBucket {
     expires_at_ms: u64,
     tokens: u64,
+    reply_bytes: u64,
 }
 
 impl TokenCount {
@@ -107,12 +111,16 @@ impl TokenCount {
     pub fn reached_limit(&self, config: &Config, user: &[u8], now_ms: u64) -> Option<TokenLimit> {
         let mut counts = self.0.lock();
         let (tokens, max) = (counts.counted.tokens + counts.added, config.once.tokens_max);
-        if tokens >= max && counts.of_user(user, now_ms).saturating_mul(2) >= max {
+        if tokens >= max && counts.of_user(user, now_ms).0.saturating_mul(2) >= max {
             return Some(TokenLimit::Number);
         }
-        let fitting = counts.statistics().fitting(config);
-        let is_full = tokens >= fitting - fitting / RESERVED_PART
-            && (tokens >= fitting || counts.of_user(user, now_ms) >= fitting / LIGHT_USER_PART);
+        let (token_bytes, max_bytes) =
+            (counts.statistics().token_bytes(), config.tokens_limit_bytes());
+        let bytes_of = |(tokens, reply_bytes): (u64, u64)| tokens * token_bytes + reply_bytes;
+        let bytes = bytes_of((tokens, counts.counted.reply_bytes));
+        let is_full = bytes >= max_bytes - max_bytes / RESERVED_PART
+            && (bytes >= max_bytes
+                || bytes_of(counts.of_user(user, now_ms)) >= max_bytes / LIGHT_USER_PART);
         is_full.then_some(TokenLimit::Memory)
     }
 
@@ -121,10 +129,12 @@ impl TokenCount {
         self.0.lock().statistics()
     }
 
-    /// Counts a token that a user has added on this node.
-    pub fn note(&self, user: &[u8], now_ms: u64, expires_at_ms: u64) {
-        let Counts { added, of_users, .. } = &mut *self.0.lock();
+    /// Counts a token that a user has added on this node, with the size of its reply if that is
+    /// large.
+    pub fn note(&self, user: &[u8], reply_bytes: u64, now_ms: u64, expires_at_ms: u64) {
+        let Counts { counted, added, of_users, .. } = &mut *self.0.lock();
         *added += 1;
+        counted.reply_bytes += reply_bytes;
         if !of_users.contains_key(user) {
             // Users are few, but may have been deleted since.
             of_users.retain(|_, buckets| {
@@ -136,8 +146,11 @@ impl TokenCount {
         let span_ms = (expires_at_ms.saturating_sub(now_ms) / BUCKETS).next_power_of_two();
         let expires_at_ms = expires_at_ms.next_multiple_of(span_ms);
         match buckets.binary_search_by_key(&expires_at_ms, |bucket| bucket.expires_at_ms) {
-            Ok(at) => buckets[at].tokens += 1,
-            Err(at) => buckets.insert(at, ExpiryBucket { expires_at_ms, tokens: 1 }),
+            Ok(at) => {
+                buckets[at].tokens += 1;
+                buckets[at].reply_bytes += reply_bytes;
+            }
+            Err(at) => buckets.insert(at, ExpiryBucket { expires_at_ms, tokens: 1, reply_bytes }),
         }
         while buckets.front().is_some_and(|first| first.expires_at_ms <= now_ms) {
             buckets.pop_front();
@@ -169,7 +182,7 @@ mod tests {
             let mut stored = 0;
             for _ in 0..tries {
                 if tokens.reached_limit(&config, user, now_ms).is_none() {
-                    tokens.note(user, now_ms, now_ms + 1000);
+                    tokens.note(user, 0, now_ms, now_ms + 1000);
                     stored += 1;
                 }
             }
@@ -185,11 +198,11 @@ mod tests {
     fn the_tokens_of_a_user_take_little_memory() {
         let tokens = TokenCount::default();
         for now_ms in 0..100_000 {
-            tokens.note(b"user", now_ms, now_ms + 10_000);
+            tokens.note(b"user", 0, now_ms, now_ms + 10_000);
         }
         let buckets = tokens.0.lock().of_users[&b"user"[..]].len() as u64;
         assert!(buckets <= BUCKETS + 2, "{buckets}");
-        assert!((10_000..=10_400).contains(&tokens.0.lock().of_user(b"user", 100_000)));
+        assert!((10_000..=10_400).contains(&tokens.0.lock().of_user(b"user", 100_000).0));
     }
 
     #[test]
@@ -198,11 +211,21 @@ mod tests {
         config.once.tokens_max_bytes = 6_400 * USUAL_TOKEN_BYTES;
         let fill = |user: &[u8]| {
             let has_room = || tokens.reached_limit(&config, user, 1).is_none();
-            (0..).take_while(|_| has_room()).map(|_: u32| tokens.note(user, 1, 1000)).count()
+            (0..).take_while(|_| has_room()).map(|_: u32| tokens.note(user, 0, 1, 1000)).count()
         };
         assert_eq!(fill(b"greedy"), 5_600);
         assert_eq!((0..20).map(|user| fill(&[user])).sum::<usize>(), 800);
         assert_eq!(tokens.reached_limit(&config, b"last", 1), Some(TokenLimit::Memory));
+    }
+
+    #[test]
+    fn large_replies_take_the_room_of_their_user() {
+        let (tokens, mut config) = (TokenCount::default(), Config::default());
+        config.once.tokens_max_bytes = 8_000_000;
+        let has_room = |user: &[u8]| tokens.reached_limit(&config, user, 1).is_none();
+        let stored = (0..100).take_while(|_| has_room(b"greedy"));
+        assert_eq!(stored.map(|_| tokens.note(b"greedy", 1_000_000, 1, 1000)).count(), 7);
+        assert!(has_room(b"other"));
     }
 
     /// Each second brings 100 tokens, which are kept for 600 seconds.
@@ -210,8 +233,12 @@ mod tests {
     fn there_is_a_time_left_only_if_the_tokens_level_off_beyond_the_limit() {
         let tokens = TokenCount::default();
         for second in 0..=100 {
-            let usage =
-                TokenUsage { tokens: 100 * second, bytes: 1, token_seconds: 60_000 * second };
+            let usage = TokenUsage {
+                tokens: 100 * second,
+                bytes: 1,
+                reply_bytes: 0,
+                token_seconds: 60_000 * second,
+            };
             tokens.counted(usage, false, second * 1000);
         }
         assert_eq!(tokens.statistics().time_left_ms(50_000), Some(400_000));

@@ -73,9 +73,6 @@ impl Evictor<'_> {
                 let is_exhausted = self.is_exhausted(config, bytes);
                 return if is_exhausted { Room::Exhausted } else { Room::Enough };
             }
-            if self.keyspace.tokens().drop_surplus_reply(config, now_ms) {
-                continue;
-            }
             if !is_needed && self.keyspace.eviction.has_failed_at(policy, now_ms) {
                 return Room::Exhausted;
             }

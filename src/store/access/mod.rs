@@ -43,7 +43,6 @@ mod pop_records;
 mod recorded;
 mod registers;
 mod reload;
-mod reply_drops;
 mod restore_marks;
 mod retries;
 mod set;

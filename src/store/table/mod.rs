@@ -60,7 +60,7 @@ pub use keyspace::Keyspace;
 pub(crate) use keyspace::{db_of, lock_number};
 use large_replies::LargeReplies;
 pub use large_replies::RECORD_HEAD_BYTES;
-pub(crate) use large_replies::{is_large_record, is_record_field};
+pub(crate) use large_replies::is_record_field;
 pub use listed_keys::{CHUNK_KEYS, ListedKey};
 pub use lookahead::Lookahead;
 pub(crate) use mark::Dirty;

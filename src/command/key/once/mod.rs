@@ -46,7 +46,7 @@ const NO_MEMORY: CommandError = CommandError::fixed(
 );
 
 /// A longer reply gives its token keys of its own, so that it is not sent again with each later
-/// token of a page, and can be dropped.
+/// token of a page.
 const PAGED_REPLY_BYTES_MAX: usize = 256;
 
 fn once(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
@@ -75,7 +75,8 @@ fn once(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let (counted, user) = (counting.finish(call, &reply), token.user.unwrap_or_default());
     let expires_at_ms = now_ms.saturating_add(u64::from(retention_s) * 1000);
     call.reply.written(&reply);
-    if reply.len() <= PAGED_REPLY_BYTES_MAX && call.node.keyspace.tokens().has_pages() {
+    let large_bytes = if reply.len() > PAGED_REPLY_BYTES_MAX { reply.len() as u64 } else { 0 };
+    if large_bytes == 0 && call.node.keyspace.tokens().has_pages() {
         let record = TokenRecord::new(user, hash, protocol, reply);
         call.keys.tokens().add(&args[1], record, counted, expires_at_ms);
     } else {
@@ -85,7 +86,7 @@ fn once(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
             call.keys.tokens().note_count(&args[1], user, counted, expires_at_ms);
         }
     }
-    call.node.tokens.note(&account.name, now_ms, expires_at_ms);
+    call.node.tokens.note(&account.name, large_bytes, now_ms, expires_at_ms);
     Ok(())
 }
 

@@ -67,7 +67,7 @@ impl<'a> UserToken<'a> {
         if is_same(&shared) {
             return Ok(Some(shared.to_vec()));
         }
-        // Only the headers are compared, because either record may have given up its reply.
+        // Only the headers are compared, because 0.5.0 may have dropped either record's reply.
         let is_shared =
             |one: &[u8]| one.get(..RECORD_HEAD_BYTES) == shared.get(..RECORD_HEAD_BYTES);
         let is_of_user =

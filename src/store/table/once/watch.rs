@@ -25,8 +25,9 @@ const KEYED_TOKEN_BYTES: u64 = 400;
 pub struct TokenUsage {
     /// Each command that has run more than once counts as a further token.
     pub tokens: u64,
-    /// Their approximate memory, without large replies.
+    /// Their approximate memory without large replies, and the size of these.
     pub bytes: u64,
+    pub reply_bytes: u64,
     /// A counter to which each new token adds the seconds for which it is going to be kept. Its
     /// growth in a second is the number of tokens at which the present load would level off.
     pub token_seconds: u64,
@@ -154,6 +155,7 @@ impl Tokens<'_> {
     pub(crate) fn forget(self) {
         *self.keyspace.once.index.lock() = TokenIndex::default();
         self.keyspace.once.repeats.clear();
+        self.keyspace.once.large_replies.clear();
         self.keyspace.recording.trim_marks.set([0; 3]);
     }
 
@@ -163,6 +165,7 @@ impl Tokens<'_> {
             return TokenUsage::default();
         }
         self.keyspace.once.repeats.expire_takes(now_ms);
+        self.keyspace.once.large_replies.expire(now_ms);
         // A token's hash and the set of repeated increments have no deadline.
         let keys: u64 =
             self.keyspace.shards_to_count(TOKENS).map(|it| it.with_deadline() as u64).sum();
@@ -181,6 +184,7 @@ impl Tokens<'_> {
         TokenUsage {
             tokens: index.tokens + keyed + repeats,
             bytes: index.bytes() + keyed * KEYED_TOKEN_BYTES + repeat_bytes,
+            reply_bytes: self.keyspace.once.large_replies.bytes(),
             token_seconds: index.token_seconds,
         }
     }
