@@ -149,8 +149,7 @@ fn log_panic<T>(ended: Result<T, JoinError>) {
 }
 
 async fn secure(app: &App, stream: TcpStream, peer: &HttpClient) -> io::Result<Stream> {
-    stream.set_nodelay(true)?;
-    headcount_system::set_user_timeout(&stream, UNREAD_MAX)?;
+    headcount_net::tcp::set_options(&stream, None, Some(UNREAD_MAX));
     let stream = Stream::Tcp(stream);
     match app.node.tls.contexts().filter(|_| peer.uses_tls) {
         Some(contexts) => timeout(PATIENCE, stream.accept_tls(contexts.http.clone())).await?,

@@ -1,10 +1,15 @@
-//! TCP listeners, for clients and for peers.
+//! TCP listeners and the options of connections, for clients and for peers.
 
 use headcount_config::BindAddress;
-use socket2::{Domain, Protocol, SockAddr, Socket, Type};
+use socket2::{Domain, Protocol, SockAddr, SockRef, Socket, TcpKeepalive, Type};
 use std::io;
 use std::net::{SocketAddr, ToSocketAddrs};
-use tokio::net::TcpListener;
+use std::sync::Once;
+use std::time::Duration;
+use tokio::net::{TcpListener, TcpStream};
+
+/// The longest time that Linux accepts before and between keepalive probes.
+const PROBE_DELAY_MAX: Duration = Duration::from_secs(32_767);
 
 /// The server cannot listen on an address.
 #[derive(Debug, thiserror::Error)]
@@ -76,4 +81,48 @@ pub fn listen(address: SocketAddr, backlog: u32) -> io::Result<TcpListener> {
     socket.set_nonblocking(true)?;
     socket.listen(i32::try_from(backlog).unwrap_or(i32::MAX))?;
     TcpListener::from_std(socket.into())
+}
+
+/// When TCP probes a connection without traffic.
+#[derive(Clone, Copy)]
+pub struct Probes {
+    /// The silence after which the first probe is sent.
+    pub idle: Duration,
+    pub interval: Duration,
+    /// Number of unanswered probes that end the connection; `None` for the system's default.
+    pub count: Option<u32>,
+}
+
+/// Makes a connection send at once, probe the other end, and end if that has acknowledged nothing
+/// for `unacknowledged_max`.
+///
+/// A connection works without these options, so one that the system refuses is only logged.
+pub fn set_options(
+    stream: &TcpStream,
+    probes: Option<Probes>,
+    unacknowledged_max: Option<Duration>,
+) {
+    static WARNING: Once = Once::new();
+    let keep_alive = |Probes { idle, interval, count }| {
+        let possible = |delay: Duration| delay.clamp(Duration::from_secs(1), PROBE_DELAY_MAX);
+        let mut keepalive =
+            TcpKeepalive::new().with_time(possible(idle)).with_interval(possible(interval));
+        if let Some(count) = count {
+            keepalive = keepalive.with_retries(count);
+        }
+        SockRef::from(stream).set_tcp_keepalive(&keepalive)
+    };
+    let results = [
+        stream.set_nodelay(true),
+        probes.map_or(Ok(()), keep_alive),
+        unacknowledged_max
+            .map_or(Ok(()), |limit| headcount_system::set_user_timeout(stream, limit)),
+    ];
+    if let Some(error) = results.into_iter().find_map(Result::err) {
+        WARNING.call_once(|| {
+            tracing::warn!(
+                "Cannot set an option of a TCP connection, which goes on without it: {error}"
+            );
+        });
+    }
 }

@@ -6,10 +6,10 @@ use super::{outgoing, secure, sources};
 use headcount_base::NodeId;
 use headcount_config::{Config, TlsCluster};
 use headcount_net::Stream;
+use headcount_net::tcp::{self, Probes};
 use headcount_replication::handshake::{HandshakeClient, HandshakeError};
 use headcount_replication::{BUSY_TIMEOUTS, ConnectionId, Greeting, PeerRefusal, Resume};
 use headcount_system::{limit_unsent_bytes, set_user_timeout};
-use socket2::{SockRef, TcpKeepalive};
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::rc::Rc;
@@ -250,7 +250,7 @@ pub(crate) async fn introduce(
     mode: TlsCluster,
 ) -> Result<Introduced, ConnectionError> {
     let config = shared.node.config();
-    set_options(&stream, &config)?;
+    set_options(&stream, &config);
     shared.engine(|engine, _| engine.handshakes().note_contact());
     let secured = timeout(HANDSHAKE_TIMEOUT, secure::dial(&shared.node, mode, stream)).await;
     let mut wire = FramedSocket::new(secured.map_err(|_| ConnectionError::Silent)??);
@@ -282,14 +282,10 @@ pub(crate) async fn connect(socket: SocketAddr, source: Option<IpAddr>) -> io::R
 /// Sets the options of a connection to or from a peer. TCP closes the connection if the peer has
 /// not acknowledged anything for `cluster-node-timeout`. After half of that time without data, TCP
 /// probes the peer every second. (By default, it waits more than a minute between two probes.)
-pub(crate) fn set_options(stream: &TcpStream, config: &Config) -> io::Result<()> {
-    stream.set_nodelay(true)?;
+pub(crate) fn set_options(stream: &TcpStream, config: &Config) {
     let silence = Duration::from_millis(config.cluster_node_timeout_ms.into());
-    let idle = (silence / 2).max(Duration::from_secs(1));
-    let socket = SockRef::from(stream);
-    let keepalive = TcpKeepalive::new().with_time(idle).with_interval(Duration::from_secs(1));
-    socket.set_tcp_keepalive(&keepalive)?;
-    set_user_timeout(stream, silence)
+    let probes = Probes { idle: silence / 2, interval: Duration::from_secs(1), count: None };
+    tcp::set_options(stream, Some(probes), Some(silence));
 }
 
 /// Sets the options of a connection that carries batches or commands. It has to outlast the longest

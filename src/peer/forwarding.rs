@@ -72,7 +72,7 @@ async fn open_on(
     purpose: impl DialPurpose,
 ) -> Result<Stream, ConnectionError> {
     let config = node.config();
-    set_options(&stream, &config)?;
+    set_options(&stream, &config);
     let opening = async {
         let mut wire = FramedSocket::new(secure::dial(node, config.tls.cluster, stream).await?);
         let secret = config.cluster_secret.as_bytes();

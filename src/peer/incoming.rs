@@ -41,9 +41,7 @@ const TURN_FRAMES: usize = 8;
 /// Serves a connection from its handshake to its end.
 pub(crate) async fn serve(shared: Rc<PeerContext>, pending: PendingPeer) {
     let PendingPeer { stream, from, permit } = pending;
-    if let Err(error) = set_options(&stream, &shared.node.config()) {
-        tracing::debug!("Cannot set up the connection from {from}: {error}");
-    }
+    set_options(&stream, &shared.node.config());
     let admitted = tokio::select! {
         biased;
         admitted = admit(&shared, stream, from) => admitted,

@@ -176,7 +176,7 @@ async fn connect_and_copy(
     let address = address.ok_or_else(refusal)?;
     let connected = timeout(CONNECT_TIMEOUT, connect_to_peer(&shared.node, &address)).await;
     let mut target = connected.map_err(|_| ConnectionError::Slow)??;
-    set_options(&target, config)?;
+    set_options(&target, config);
     target.write_u8(MARK).await?;
     wire.send(&reply).await?;
     let [origin, target] = [wire.into_parts().0, Stream::Tcp(target)].map(|half| {

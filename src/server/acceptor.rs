@@ -12,12 +12,11 @@ use super::listening::Listening;
 use super::workers::{AcceptedClient, ClientRegistration, ConnectionKind, Workers};
 use headcount_config::Config;
 use headcount_net::Stream;
+use headcount_net::tcp::{self, Probes};
 use headcount_node::clients::flag;
 use headcount_node::clock::unix_ms;
 use headcount_node::{CachedConfig, InternalClient, NewClient, Node, Origin, ThreadStats};
 use headcount_replication::handshake::Forwarder;
-use socket2::{SockRef, TcpKeepalive};
-use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -128,7 +127,8 @@ impl Acceptor {
             return refuse(&mut stream, FULL);
         };
         registration.client.set_flag(flag::TLS, uses_tls);
-        match set_options(&stream, &config).and_then(|()| stream.release()) {
+        set_options(&stream, &config);
+        match stream.release() {
             Ok(socket) => {
                 let contexts = self.node.tls.contexts().filter(|_| uses_tls);
                 let tls = contexts.map(|contexts| contexts.clients.clone());
@@ -146,18 +146,13 @@ fn refuse(stream: &mut Stream, why: &[u8]) {
     let _ = stream.try_write(why);
 }
 
-fn set_options(stream: &Stream, config: &Config) -> io::Result<()> {
-    let Stream::Tcp(stream) = stream else { return Ok(()) };
-    stream.set_nodelay(true)?;
-    if config.tcp.keepalive_s > 0 {
-        // As in Redis: the first probe after `tcp-keepalive` seconds of silence, then three more
-        // within the same time.
-        let idle = Duration::from_secs(config.tcp.keepalive_s.into());
-        let interval = (idle / 3).max(Duration::from_secs(1));
-        let keepalive = TcpKeepalive::new().with_time(idle).with_interval(interval).with_retries(3);
-        SockRef::from(stream).set_tcp_keepalive(&keepalive)?;
-    }
-    Ok(())
+fn set_options(stream: &Stream, config: &Config) {
+    let Stream::Tcp(stream) = stream else { return };
+    // As in Redis: the first probe after `tcp-keepalive` seconds of silence, then three more within
+    // the same time.
+    let idle = Duration::from_secs(config.tcp.keepalive_s.into());
+    let probes = Probes { idle, interval: idle / 3, count: Some(3) };
+    tcp::set_options(stream, (!idle.is_zero()).then_some(probes), None);
 }
 
 /// Redis's text, which clients and their users know.
