@@ -33,7 +33,9 @@ const LOADING: u8 = 3;
 struct NotWell;
 
 fn main() -> ExitCode {
-    let invocation = cli::parse(std::env::args_os().skip(1), io::stdin());
+    let arguments: Vec<_> = std::env::args_os().skip(1).collect();
+    cli::hide_secrets(&arguments);
+    let invocation = cli::parse(arguments, io::stdin());
     match invocation.map_err(Box::from).and_then(run) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) if error.is::<NotWell>() => ExitCode::FAILURE,
@@ -51,6 +53,13 @@ fn main() -> ExitCode {
 }
 
 fn run(invocation: Invocation) -> Result<(), Box<dyn Error>> {
+    // A container may run another program, which keeps the umask that it was given.
+    if !matches!(invocation, Invocation::Container(_)) {
+        headcount_system::keep_new_files_private();
+    }
+    if matches!(invocation, Invocation::Dump(_) | Invocation::Export(_)) {
+        headcount_system::keep_output_private();
+    }
     match invocation {
         Invocation::Serve(config, file) => serve(*config, file),
         Invocation::Demo(options) => Ok(demo::run(&options)?),

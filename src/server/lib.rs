@@ -52,6 +52,7 @@ use reconfigure::Server;
 use scripts::ScriptThread;
 use signals::{Received, Signals};
 use std::io;
+use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 use std::sync::Arc;
 use threads::Threads;
@@ -243,6 +244,9 @@ impl PidFile {
     fn write(path: PathBuf) -> PidFile {
         if let Err(error) = std::fs::write(&path, format!("{}\n", std::process::id())) {
             tracing::warn!("Cannot write the pid file {}: {error}", path.display());
+        } else if let Some(mode) = headcount_system::mode_by_inherited_umask(0o644) {
+            // Monitors of other users read the file. This fails if one of them has created it.
+            let _ = std::fs::set_permissions(&path, PermissionsExt::from_mode(mode));
         }
         PidFile { path }
     }

@@ -66,8 +66,9 @@ fn id_of(path: &Path) -> Option<(u64, u64)> {
 fn bind(path: &Path, address: &SockAddr, config: &Config) -> io::Result<UnixListener> {
     let socket = Socket::new(Domain::UNIX, Type::STREAM, None)?;
     socket.bind(address)?;
-    if config.unix_socket.permissions != 0 {
-        fs::set_permissions(path, fs::Permissions::from_mode(config.unix_socket.permissions))?;
+    let given = Some(config.unix_socket.permissions).filter(|mode| *mode != 0);
+    if let Some(mode) = given.or_else(|| headcount_system::mode_by_inherited_umask(0o777)) {
+        fs::set_permissions(path, fs::Permissions::from_mode(mode))?;
     }
     socket.set_nonblocking(true)?;
     socket.listen(i32::try_from(config.tcp.backlog).unwrap_or(i32::MAX))?;

@@ -8,6 +8,7 @@
 compile_error!("Headcount runs on Linux and macOS. On Windows, use WSL 2 or a container.");
 
 mod errors;
+mod file_modes;
 #[cfg(target_os = "linux")]
 mod linux;
 #[cfg(target_os = "macos")]
@@ -22,9 +23,11 @@ use linux as os;
 use macos as os;
 
 pub use errors::{error_text, is_address_absent, is_exhausted};
+pub use file_modes::{keep_new_files_private, keep_output_private, mode_by_inherited_umask};
 pub use os::{
     IGNORED_SIGNALS, SHUTDOWN_SIGNALS, SystemLog, daemonize, disable_huge_pages, free_disk_bytes,
-    limit_unsent_bytes, punch_hole, resident_bytes, set_user_timeout, since_boot, total_memory,
+    limit_unsent_bytes, overwrite_arguments, punch_hole, resident_bytes, set_user_timeout,
+    since_boot, total_memory,
 };
 pub use posix::{
     CpuTimes, cpu_times, description, host_name, open_files_limit, raise_open_files_limit,

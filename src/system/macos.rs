@@ -8,7 +8,7 @@ use rustix::fs::{fstatfs, statfs};
 use rustix::process::Signal;
 use rustix::time::{ClockId, clock_gettime};
 use socket2::SockRef;
-use std::ffi::{CStr, CString, c_int};
+use std::ffi::{CStr, CString, c_char, c_int};
 use std::fs::File;
 use std::ops::Range;
 use std::os::fd::{AsFd, AsRawFd};
@@ -38,6 +38,24 @@ pub fn daemonize() -> io::Result<()> {
     }
     // SAFETY: the function takes no pointers, and leaves the standard descriptors open.
     check(unsafe { daemon(1, 0) })
+}
+
+/// Process lists read the strings that `main` was given.
+pub fn overwrite_arguments(arguments: &[Vec<u8>]) -> io::Result<()> {
+    unsafe extern "C" {
+        fn _NSGetArgc() -> *mut c_int;
+        fn _NSGetArgv() -> *mut *mut *mut c_char;
+    }
+    // SAFETY: the C library has that many writable strings for as long as the process runs, and
+    // none is written beyond its end. The standard library keeps no reference to them.
+    unsafe {
+        let count = usize::try_from(*_NSGetArgc()).unwrap_or(0);
+        for (index, new) in (1..count).zip(arguments) {
+            let old = *(*_NSGetArgv()).add(index);
+            ptr::copy_nonoverlapping(new.as_ptr(), old.cast(), new.len().min(libc::strlen(old)));
+        }
+    }
+    Ok(())
 }
 
 /// Unlike that of Linux, the monotonic clock of macOS goes on while the machine sleeps.

@@ -2,12 +2,13 @@
 
 use headcount_system as system;
 use std::ffi::OsString;
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, File, OpenOptions, Permissions};
 use std::io::{self, Write};
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::Path;
 
 /// Replaces a file atomically, so that there is a complete file even after a crash. The new one has
-/// the old one's permissions, because it may contain passwords.
+/// the old one's permissions up to mode 0640, because it may contain passwords.
 pub(crate) fn replace_file(path: &Path, text: &[u8]) -> io::Result<()> {
     let mut temporary = OsString::from(path);
     // Another client may replace the file at the same time.
@@ -24,9 +25,9 @@ pub(crate) fn replace_file(path: &Path, text: &[u8]) -> io::Result<()> {
 }
 
 fn write_durably(path: &Path, like: &Path, text: &[u8]) -> io::Result<()> {
-    let mut file = OpenOptions::new().write(true).create_new(true).open(path)?;
+    let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
     if let Ok(old) = fs::metadata(like) {
-        file.set_permissions(old.permissions())?;
+        file.set_permissions(Permissions::from_mode(old.mode() & 0o640))?;
     }
     file.write_all(text)?;
     file.sync_all()

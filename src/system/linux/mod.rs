@@ -11,10 +11,11 @@ use rustix::fs::{FallocateFlags, fallocate, statvfs};
 use rustix::process::Signal;
 use rustix::time::{ClockId, clock_gettime};
 use socket2::SockRef;
-use std::fs::File;
+use std::fs::{self, File};
 use std::io;
 use std::ops::Range;
 use std::os::fd::AsFd;
+use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::time::Duration;
 
@@ -30,6 +31,32 @@ pub const IGNORED_SIGNALS: &[Signal] = &[Signal::STKFLT];
 /// Fails if the system cannot create a process.
 pub fn daemonize() -> io::Result<()> {
     Ok(nix::unistd::daemon(true, false)?)
+}
+
+/// Replaces the arguments that process lists show, except for the program's name. Each new argument
+/// has to be as long as the old one.
+///
+/// # Errors
+/// Fails without `/proc`, or if the program has capabilities that its user lacks.
+pub fn overwrite_arguments(arguments: &[Vec<u8>]) -> io::Result<()> {
+    /// The position of `arg_end` in `/proc/self/stat`, counted from the field after the name.
+    const END_FIELD: usize = 46;
+    let stat = fs::read("/proc/self/stat")?;
+    let fields = stat.rsplit(|byte| *byte == b')').next().unwrap_or_default();
+    let end =
+        String::from_utf8_lossy(fields).split_whitespace().nth(END_FIELD).map(str::parse::<u64>);
+    let text: Vec<u8> = arguments.iter().flat_map(|it| it.iter().copied().chain([0])).collect();
+    // Counting from the end also works if a loader or an emulator has added arguments in front.
+    let start = end.and_then(Result::ok).and_then(|end| end.checked_sub(text.len() as u64));
+    let start = start.ok_or(io::ErrorKind::Unsupported)?;
+    let memory = File::options().read(true).write(true).open("/proc/self/mem")?;
+    let mut old = vec![0; text.len()];
+    memory.read_exact_at(&mut old, start)?;
+    // Nothing but the arguments may be overwritten.
+    if old.iter().zip(&text).any(|(old, new)| (*old == 0) != (*new == 0)) {
+        return Err(io::ErrorKind::Unsupported.into());
+    }
+    memory.write_all_at(&text, start)
 }
 
 /// The time since the machine started, including the time that it was suspended. This clock never

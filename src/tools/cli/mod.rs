@@ -10,6 +10,7 @@ mod key_map;
 mod load;
 mod login;
 mod options;
+mod process_list;
 mod redis_url;
 mod subcommands;
 mod syntax;
@@ -30,6 +31,7 @@ pub(crate) use options::{
     ContainerOptions, DemoOptions, ExportOptions, ImportOptions, MigrateOptions, PlannedNode,
     RebalanceOptions, RestoreOptions, ScaleOptions, ScalePhase, StatusOptions,
 };
+pub use process_list::hide_secrets;
 pub use syntax::command;
 
 use clap::Subcommand as _;
