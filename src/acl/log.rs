@@ -14,10 +14,13 @@ pub enum Reason {
     Key,
     Channel,
     Auth,
+    /// The certificate of a client names no user that can log in.
+    TlsCertificate,
 }
 
 impl Reason {
-    pub const ALL: [Reason; 4] = [Reason::Auth, Reason::Command, Reason::Key, Reason::Channel];
+    pub const ALL: [Reason; 5] =
+        [Reason::Auth, Reason::Command, Reason::Key, Reason::Channel, Reason::TlsCertificate];
 
     pub fn name(self) -> &'static str {
         match self {
@@ -25,6 +28,7 @@ impl Reason {
             Reason::Key => "key",
             Reason::Channel => "channel",
             Reason::Auth => "auth",
+            Reason::TlsCertificate => "tls-cert",
         }
     }
 }

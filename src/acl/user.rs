@@ -51,6 +51,12 @@ impl User {
         self.passwords = password.map(Password::of).into_iter().collect();
     }
 
+    /// Makes no password valid, as `resetpass` does.
+    pub fn remove_passwords(&mut self) {
+        self.nopass = false;
+        self.passwords.clear();
+    }
+
     pub fn is_enabled(&self) -> bool {
         self.enabled
     }
@@ -117,10 +123,7 @@ impl User {
             b"skip-sanitize-payload" => self.sanitize = Some(false),
             b"sanitize-payload" => self.sanitize = Some(true),
             b"nopass" => self.set_only_password(None),
-            b"resetpass" => {
-                self.nopass = false;
-                self.passwords.clear();
-            }
+            b"resetpass" => self.remove_passwords(),
             b"clearselectors" => self.selectors.clear(),
             b"reset" => *self = User { sanitize: Some(true), ..User::new(context.all_channels) },
             _ => return self.set_by_sign(rule, context),

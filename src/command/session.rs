@@ -112,15 +112,16 @@ impl Session {
         Author { client: self.client.tracking_id(), no_touch: self.modes.no_touch, external: None }
     }
 
-    /// Creates the state of a new connection, which belongs to the default user.
+    /// Creates the state of a new connection, which belongs to the default user unless its
+    /// certificate or the node that forwards it has named another.
     pub fn new(client: Arc<ClientHandle>, access: &Access) -> Session {
         let is_forwarded = client.has(flag::FORWARDED);
-        let account = is_forwarded.then(|| client.account()).flatten();
+        let account = client.account();
         Session {
             client,
             db: 0,
             protocol: Protocol::Resp2,
-            authenticated: is_forwarded || access.is_open(),
+            authenticated: is_forwarded || account.is_some() || access.is_open(),
             account: account.unwrap_or_else(|| access.default_account().clone()),
             modes: ClientModes::default(),
             execution: Execution::default(),
@@ -159,6 +160,10 @@ impl Session {
         self.release(keyspace);
         let execution = Execution { hands_over: self.execution.hands_over, ..Execution::default() };
         let forwarding = std::mem::take(&mut self.forwarding);
+        // Only a forwarded session keeps its user, whom the other node has authenticated.
+        if !self.client.has(flag::FORWARDED) {
+            self.client.edit_names(|names| names.account = None);
+        }
         let new = Session::new(self.client.clone(), access);
         *self = Session { drains: self.drains.clone(), execution, forwarding, ..new };
         self.client.set_flag(flag::NO_EVICT | flag::NO_TOUCH | flag::MONITOR, false);

@@ -1,7 +1,6 @@
 //! Checks of the configuration as a whole. They run after all files and flags have been read, so
 //! that a flag can override an invalid value from a file.
 
-use super::choice::AppendFsync;
 use super::modules::loaded_modules;
 use super::settings::Config;
 use super::share::MemoryAmount;
@@ -17,7 +16,7 @@ pub struct RefusedLine {
 }
 
 /// Pairs of directives of which the first has no effect unless the second is also set. They cause
-/// only warnings, so that existing configurations keep working.
+/// only warnings, because no safety depends on them.
 const DEPENDENT: &[(&str, &str)] = &[
     ("bind-source-addr", "cluster-port"),
     ("cluster-announce", "cluster-port"),
@@ -52,7 +51,7 @@ impl Config {
                 "cluster-enabled needs a cluster-port, at which the other nodes reach this one";
             return Err(RefusedLine { directive: "cluster-enabled", reason: reason.to_owned() });
         }
-        self.check_primary()
+        self.check_safety()
     }
 
     /// Returns log messages about directives that have no effect, or look like mistakes.
@@ -81,7 +80,6 @@ impl Config {
         warnings.extend(self.process.flag_warnings.iter().cloned());
         let events = self.notify_keyspace_events.letters();
         let is_part = matches!(self.maxmemory_clients, MemoryAmount::Percent(_));
-        let is_always = self.appendfsync == AppendFsync::Always;
         let others = [
             (
                 !events.is_empty() && !events.contains(['K', 'E']),
@@ -91,14 +89,9 @@ impl Config {
                 is_part && self.maxmemory_bytes == 0,
                 "maxmemory-clients has no effect: it is a percentage of maxmemory, which is not set",
             ),
-            (is_always && !self.appendonly, "appendfsync always has no effect without appendonly"),
             (
                 self.process.daemonize && self.log.file.is_none(),
                 "daemonize without a logfile: all log messages are lost",
-            ),
-            (
-                self.users.file.is_some() && self.requirepass.is_some(),
-                "requirepass has no effect with an aclfile",
             ),
         ];
         let is_so = others.into_iter().filter(|(is_so, _)| *is_so);

@@ -74,6 +74,15 @@ choice! {
 }
 
 choice! {
+    /// The field of a client's certificate that names its user.
+    TlsAuthClientsUser {
+        CommonName = "CN",
+        Uri = "URI",
+        Off = "off",
+    }
+}
+
+choice! {
     /// Whether connections between peers use TLS.
     TlsCluster {
         No = "no",

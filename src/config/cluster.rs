@@ -1,8 +1,9 @@
-//! Cluster directives with a syntax of their own: addresses, the node id and the secret.
+//! Cluster directives with a syntax of their own: addresses, names and the node id.
 
 use super::kind::CustomSyntax;
 use super::settings::Config;
 use headcount_base::FIRST_GROUP;
+use std::path::PathBuf;
 
 const NO_ADDRESS: &str = "argument must be host:port";
 /// Maximum length of a host name. DNS names are always shorter.
@@ -40,6 +41,8 @@ pub struct MemberSettings {
     pub(crate) zone: Vec<u8>,
     /// `cluster-region` as it was given.
     pub(crate) region: String,
+    /// `cluster-secret-file`: the file from which the secret has come.
+    pub(crate) secret_file: Option<PathBuf>,
 }
 
 impl MemberSettings {
@@ -65,8 +68,15 @@ impl MemberSettings {
 
 impl Default for MemberSettings {
     fn default() -> MemberSettings {
-        let (zone, region) = Default::default();
-        MemberSettings { id: None, group: FIRST_GROUP.to_owned(), redirects: false, zone, region }
+        let (zone, region, secret_file) = Default::default();
+        MemberSettings {
+            id: None,
+            group: FIRST_GROUP.to_owned(),
+            redirects: false,
+            zone,
+            region,
+            secret_file,
+        }
     }
 }
 
@@ -171,12 +181,6 @@ fn parse_node_id(digits: &[u8]) -> Option<u32> {
     let digits = std::str::from_utf8(digits).ok()?;
     let fits = digits.len() <= 8 && digits.bytes().all(|digit| digit.is_ascii_hexdigit());
     u32::from_str_radix(digits, 16).ok().filter(|id| fits && *id != 0)
-}
-
-pub(super) fn set_secret(config: &mut Config, value: &[u8]) -> Result<(), &'static str> {
-    let secret = std::str::from_utf8(value).map_err(|_| "argument must be text (UTF-8)")?;
-    config.cluster_secret = secret.to_owned();
-    Ok(())
 }
 
 /// Parses `host:port`, where an IPv6 address has to be in brackets.

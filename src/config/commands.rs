@@ -90,9 +90,7 @@ impl Config {
                 return Err(failed(reason.to_owned()));
             }
         }
-        config
-            .check_primary()
-            .map_err(|it| SetError::failed(it.directive.as_bytes(), it.reason))?;
+        config.check_safety().map_err(|it| SetError::failed(it.directive.as_bytes(), it.reason))?;
         Ok(config)
     }
 

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use super::line::{is_blank, quote};
 use super::number::{Unit, parse_memory};
 use super::users::written;
-use super::{Config, ConfigError};
+use super::{Config, ConfigError, Secret};
 
 /// A directive of redis.conf. Each is one row of the table in `src/config/table`.
 pub struct Directive {
@@ -222,6 +222,9 @@ impl Directive {
 
     /// Returns the lines of redis.conf that set the current value.
     pub fn lines(&self, config: &Config) -> Vec<String> {
+        if Secret::ALL.iter().any(|it| it.directive() == self.name && it.file(config).is_some()) {
+            return Vec::new();
+        }
         let arguments = match &self.kind {
             ValueKind::YesNo { get, .. } => vec![yes_no(get(config)).to_owned()],
             ValueKind::Number { unit, get, .. } => vec![unit.write(get(config))],

@@ -29,6 +29,8 @@ mod primary;
 mod recording;
 mod renaming;
 mod rewrite;
+mod safety;
+mod secrets;
 mod sentinel;
 mod settings;
 mod share;
@@ -43,7 +45,7 @@ mod users;
 pub use backups::Backups;
 pub use choice::{
     AppendFsync, LogFormat, LogLevel, MaxmemoryPolicy, Permission, PubsubDefault, Supervised,
-    TlsAuthClients, TlsCluster,
+    TlsAuthClients, TlsAuthClientsUser, TlsCluster,
 };
 pub use cluster::{Announce, parse_address, peer_address};
 pub use commands::SetError;
@@ -60,13 +62,14 @@ pub use primary::PrimaryRules;
 pub use recording::RecordingRules;
 pub use renaming::RenamedCommand;
 pub use rewrite::{RewriteScope, rewrite};
+pub use secrets::Secret;
 pub use settings::{
     BackgroundSettings, BindAddress, BufferLimit, Config, LogOutput, Process, SavePoint,
 };
 pub(crate) use share::MemoryAmount;
 pub use signals::OnSignal;
 pub use time_zone::Zone;
-pub use tls::TlsFiles;
+pub use tls::{TlsFiles, TlsSettings};
 pub use users::UserLine;
 
 /// Reason why a directive was refused. The texts are those of Redis if it has one for the case.

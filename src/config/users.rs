@@ -16,12 +16,20 @@ pub struct UserSettings {
     pub file: Option<PathBuf>,
     /// `user`: the users that are defined in the configuration itself.
     pub lines: Vec<UserLine>,
+    /// `requirepass-file`: the file from which the password of the default user has come.
+    pub(crate) password_file: Option<PathBuf>,
 }
 
 impl Default for UserSettings {
     fn default() -> UserSettings {
         let channels = PubsubDefault::ResetChannels;
-        UserSettings { channels, log_max_len: 128, file: None, lines: Vec::new() }
+        UserSettings {
+            channels,
+            log_max_len: 128,
+            file: None,
+            lines: Vec::new(),
+            password_file: None,
+        }
     }
 }
 

@@ -6,10 +6,11 @@
 //! [`Authorities::vouch_for`] accepts these if they are trusted themselves, or an authority has
 //! signed them directly.
 
-use super::certificates::{CertificateError, read_chain};
+use super::certificates::{CertificateError, Expiry, read_chain};
 use rustls::RootCertStore;
 use rustls::crypto::WebPkiSupportedAlgorithms;
 use rustls::pki_types::{CertificateDer, SubjectPublicKeyInfoDer, UnixTime};
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 use std::sync::Arc;
@@ -86,6 +87,15 @@ impl Authorities {
         // What cannot be read is missing. The handshake then says that the server is unknown.
         roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
         Authorities { roots: Arc::new(roots), certificates: Vec::new() }
+    }
+
+    /// Returns the end of each authority. One that was renewed under its name counts only with its
+    /// latest certificate.
+    pub(crate) fn expiries(&self, directive: &str) -> Vec<Expiry> {
+        let mut all = Expiry::of_all(&self.certificates, directive);
+        all.sort_by_key(|expiry| expiry.at_s);
+        let latest: BTreeMap<_, _> = all.into_iter().map(|it| (it.name.clone(), it)).collect();
+        latest.into_values().collect()
     }
 
     /// Whether this very certificate is trusted.

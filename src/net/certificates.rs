@@ -1,12 +1,18 @@
-//! Reads certificates from files, in PEM or DER.
+//! Reads certificates from files, in PEM or DER, and what they say.
 
 use super::pem::PemSection;
+use headcount_config::TlsAuthClientsUser;
 use rustls::pki_types::CertificateDer;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 use x509_cert::Certificate;
-use x509_cert::der::{Decode, Reader, SliceReader};
+use x509_cert::der::asn1::{BmpString, ObjectIdentifier};
+use x509_cert::der::{Decode, Reader, SliceReader, Tag, Tagged};
+use x509_cert::ext::pkix::SubjectAltName;
+use x509_cert::ext::pkix::name::GeneralName;
+
+pub(crate) const COMMON_NAME: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.4.3");
 
 #[derive(Debug, thiserror::Error)]
 pub enum CertificateError {
@@ -56,13 +62,53 @@ fn first_value(der: &[u8]) -> Option<CertificateDer<'static>> {
     Some(SliceReader::new(der).ok()?.tlv_bytes().ok()?.to_vec().into())
 }
 
-/// Returns when the first certificate of a chain expires, in Unix seconds.
-pub(crate) fn expires_s(chain: &[CertificateDer<'_>]) -> Option<u64> {
-    let times = chain.iter().filter_map(|certificate| {
-        let certificate = Certificate::from_der(certificate).ok()?;
-        Some(certificate.tbs_certificate.validity.not_after.to_unix_duration().as_secs())
-    });
-    times.min()
+/// The end of a certificate.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Expiry {
+    /// When it expires, in Unix seconds.
+    pub at_s: u64,
+    /// Which certificate it is, such as `CN=db in tls-cert-file`.
+    pub name: String,
+}
+
+impl Expiry {
+    /// Returns the end of each certificate. `directive` names their file.
+    pub(crate) fn of_all(certificates: &[CertificateDer<'_>], directive: &str) -> Vec<Expiry> {
+        let expiry = |certificate: &CertificateDer<'_>| {
+            let tbs = Certificate::from_der(certificate).ok()?.tbs_certificate;
+            let at_s = tbs.validity.not_after.to_unix_duration().as_secs();
+            Some(Expiry { at_s, name: format!("{} in {directive}", tbs.subject) })
+        };
+        certificates.iter().filter_map(expiry).collect()
+    }
+}
+
+/// Returns the first common name of a certificate, or all its URIs.
+pub(crate) fn user_names(
+    certificate: &CertificateDer<'_>,
+    field: TlsAuthClientsUser,
+) -> Option<Vec<Vec<u8>>> {
+    let parse = || Some(Certificate::from_der(certificate).ok()?.tbs_certificate);
+    match field {
+        TlsAuthClientsUser::Off => None,
+        TlsAuthClientsUser::CommonName => {
+            let subject = parse()?.subject;
+            let mut attributes = subject.0.iter().flat_map(|names| names.0.iter());
+            let name = &attributes.find(|attribute| attribute.oid == COMMON_NAME)?.value;
+            Some(vec![match name.tag() {
+                Tag::BmpString => BmpString::from_ucs2(name.value()).ok()?.to_string().into(),
+                _ => name.value().to_vec(),
+            }])
+        }
+        TlsAuthClientsUser::Uri => {
+            let (_, SubjectAltName(names)) = parse()?.get().ok()??;
+            let uri = |name: &GeneralName| match name {
+                GeneralName::UniformResourceIdentifier(uri) => Some(uri.as_bytes().to_vec()),
+                _ => None,
+            };
+            Some(names.iter().filter_map(uri).collect())
+        }
+    }
 }
 
 pub(crate) fn read(path: &Path) -> Result<Vec<u8>, CertificateError> {

@@ -3,7 +3,7 @@
 use super::authorities::Authorities;
 use super::identity::TlsIdentity;
 use super::tls::TlsError;
-use super::verifier::ServerVerifier;
+use super::verifier::{ExpectedNames, ServerVerifier};
 use rustls::ClientConfig;
 use rustls::crypto::{CryptoProvider, aws_lc_rs};
 use std::path::PathBuf;
@@ -29,7 +29,12 @@ impl ClientTls {
         let provider = provider();
         let verifier = match self.is_insecure {
             true => ServerVerifier::insecure(&provider),
-            false => ServerVerifier::new(Arc::new(self.authorities()?), true, &provider)?,
+            false => ServerVerifier::new(
+                Arc::new(self.authorities()?),
+                true,
+                ExpectedNames::default(),
+                &provider,
+            )?,
         };
         let builder = ClientConfig::builder_with_provider(provider.clone())
             .with_safe_default_protocol_versions()?

@@ -3,6 +3,7 @@
 
 mod authorities;
 mod certificates;
+mod ciphers;
 mod client_tls;
 mod failure;
 mod identity;
@@ -14,6 +15,7 @@ pub mod tcp;
 mod tls;
 mod verifier;
 
+pub use certificates::Expiry;
 pub use client_tls::ClientTls;
 pub use failure::failure_text;
 pub use stream::{Socket, Stream};

@@ -1,5 +1,7 @@
 //! A connected socket: TCP, with TLS or without, or Unix.
 
+use super::certificates::user_names;
+use headcount_config::TlsAuthClientsUser;
 use rustls::{ClientConfig, ServerConfig};
 use std::io::{self, IoSlice};
 use std::pin::Pin;
@@ -87,6 +89,13 @@ impl Stream {
     /// Whether both sides have chosen this protocol in the TLS handshake (ALPN).
     pub fn has_agreed_on(&self, protocol: &[u8]) -> bool {
         matches!(self, Stream::Tls(stream) if stream.get_ref().1.alpn_protocol() == Some(protocol))
+    }
+
+    /// The names that this field has in the other side's verified certificate, if there is one.
+    pub fn certified_names(&self, field: TlsAuthClientsUser) -> Vec<Vec<u8>> {
+        let Stream::Tls(stream) = self else { return Vec::new() };
+        let certificate = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
+        certificate.and_then(|certificate| user_names(certificate, field)).unwrap_or_default()
     }
 
     /// Writes as much as the socket accepts without waiting.

@@ -1,11 +1,12 @@
 //! How the certificates of the other side are verified.
 //!
-//! Peers are verified by the authority that has signed their certificates, whatever their names:
-//! nodes reach each other by addresses that change and that no certificate contains. As in Redis,
-//! the authority has to sign certificates for nodes of the cluster only. `--insecure` accepts any
-//! certificate.
+//! Peers are verified by the authority that has signed their certificates, and not by their
+//! addresses, which change and which no certificate contains. So, as in Redis, either the authority
+//! signs certificates for nodes of the cluster only, or `tls-expected-peer-name` tells them apart.
+//! `--insecure` accepts any certificate.
 
 use super::authorities::{Authorities, CertificateUsage};
+use super::certificates::COMMON_NAME;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{WebPkiServerVerifier, verify_server_name};
 use rustls::crypto::{
@@ -19,16 +20,27 @@ use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, 
 use std::sync::Arc;
 use webpki::RawPublicKeyEntity;
 use x509_cert::Certificate;
-use x509_cert::der::asn1::ObjectIdentifier;
 use x509_cert::der::{Decode, Encode};
 
-const COMMON_NAME: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.4.3");
+/// Names of which a certificate needs one, unless there are none.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ExpectedNames(pub(crate) Vec<ServerName<'static>>);
+
+impl ExpectedNames {
+    fn check(&self, certificate: &CertificateDer<'_>) -> Result<(), Error> {
+        match self.0.is_empty() || self.0.iter().any(|name| is_named(certificate, name)) {
+            true => Ok(()),
+            false => Err(CertificateError::NotValidForName.into()),
+        }
+    }
+}
 
 /// Verifies servers, for the subcommands and for connections to peers.
 #[derive(Debug)]
 pub(crate) struct ServerVerifier {
     /// What the verifier trusts; `None` if any certificate is accepted.
     trust: Option<Trust>,
+    expected: ExpectedNames,
     algorithms: WebPkiSupportedAlgorithms,
 }
 
@@ -44,18 +56,24 @@ impl ServerVerifier {
     pub(crate) fn new(
         authorities: Arc<Authorities>,
         checks_name: bool,
+        expected: ExpectedNames,
         provider: &Arc<CryptoProvider>,
     ) -> Result<ServerVerifier, VerifierBuilderError> {
         let (roots, algorithms) =
             (authorities.roots.clone(), provider.signature_verification_algorithms);
         let chains =
             WebPkiServerVerifier::builder_with_provider(roots, provider.clone()).build()?;
-        Ok(ServerVerifier { trust: Some(Trust { authorities, chains, checks_name }), algorithms })
+        Ok(ServerVerifier {
+            trust: Some(Trust { authorities, chains, checks_name }),
+            expected,
+            algorithms,
+        })
     }
 
     /// Accepts any certificate.
     pub(crate) fn insecure(provider: &CryptoProvider) -> ServerVerifier {
-        ServerVerifier { trust: None, algorithms: provider.signature_verification_algorithms }
+        let algorithms = provider.signature_verification_algorithms;
+        ServerVerifier { trust: None, expected: ExpectedNames::default(), algorithms }
     }
 }
 
@@ -68,6 +86,7 @@ impl ServerCertVerifier for ServerVerifier {
         ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
+        self.expected.check(certificate)?;
         let accepted = Ok(ServerCertVerified::assertion());
         let Some(Trust { authorities, chains, checks_name }) = &self.trust else { return accepted };
         // The name is verified last, after the chain and the dates.
@@ -123,6 +142,7 @@ impl ServerCertVerifier for ServerVerifier {
 pub(crate) struct ClientVerifier {
     authorities: Arc<Authorities>,
     chains: Arc<dyn ClientCertVerifier>,
+    expected: ExpectedNames,
     algorithms: WebPkiSupportedAlgorithms,
 }
 
@@ -131,13 +151,14 @@ impl ClientVerifier {
     pub(crate) fn new(
         authorities: Arc<Authorities>,
         may_lack: bool,
+        expected: ExpectedNames,
         provider: &Arc<CryptoProvider>,
     ) -> Result<ClientVerifier, VerifierBuilderError> {
         let roots = authorities.roots.clone();
         let builder = WebPkiClientVerifier::builder_with_provider(roots, provider.clone());
         let builder = if may_lack { builder.allow_unauthenticated() } else { builder };
         let algorithms = provider.signature_verification_algorithms;
-        Ok(ClientVerifier { authorities, chains: builder.build()?, algorithms })
+        Ok(ClientVerifier { authorities, chains: builder.build()?, expected, algorithms })
     }
 }
 
@@ -156,6 +177,7 @@ impl ClientCertVerifier for ClientVerifier {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
+        self.expected.check(certificate)?;
         self.chains.verify_client_cert(certificate, intermediates, now).or_else(
             |refused| match self.authorities.vouch_for(
                 certificate,

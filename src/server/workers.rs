@@ -7,8 +7,10 @@ use super::link::{Executor, Links, ServedChannel, send_last_verdicts, settle_pop
 use super::scripts::ScriptRunner;
 use super::transport::Transport;
 use super::unused_memory;
+use headcount_command::request::permission::log_in_by_certificate;
 use headcount_config::Config;
 use headcount_net::{Socket, Stream};
+use headcount_node::clock::unix_ms;
 use headcount_node::{CachedConfig, ClientHandle, Node, OutcomeRelay, ThreadStats};
 use headcount_replication::handshake::Forwarder;
 use rustls::ServerConfig;
@@ -291,6 +293,8 @@ async fn serve_client(shared: Rc<WorkerState>, accepted: AcceptedClient, _load: 
         (Ok(stream), None) => stream,
         (Err(error), _) => return tracing::warn!("Cannot serve {}: {error}", client.addr),
     };
+    let names = stream.certified_names(shared.node.config().tls.auth_clients_user);
+    log_in_by_certificate(&shared.node, &client, &names, unix_ms());
     connection::serve(shared, Transport::Socket(stream), client).await;
 }
 

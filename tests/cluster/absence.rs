@@ -100,7 +100,7 @@ fn a_peer_merges_a_long_batch_without_decoding_all_of_it() {
 
 #[test]
 fn a_large_flush_is_answered_when_all_keys_are_deleted() {
-    let mut cluster = Cluster::with(2, &["--appendfsync", "always"]);
+    let mut cluster = Cluster::with(2, &["--appendonly", "yes", "--appendfsync", "always"]);
     for flush in ["FLUSHDB", "FLUSHALL"] {
         let mut client = cluster.connect(0);
         let pairs: Vec<String> = (0..31_000).map(|at| format!("k{at} 1")).collect();

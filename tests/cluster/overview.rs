@@ -68,7 +68,7 @@ pub fn get(port: u16, path: &str) -> String {
 
 /// Starts two groups of two nodes, and writes the keys. Only node 0 has an HTTP port.
 fn start() -> (Cluster, u16) {
-    let (mut cluster, http_port) = (Cluster::planned(&[]), free_port());
+    let (mut cluster, http_port) = (Cluster::planned(&["--cluster-secret", "a"]), free_port());
     let first = cluster.network.address(0).to_string();
     cluster.run_with(0, &["--cluster-peer", &first, "--http-port", &http_port.to_string()]);
     for (node, group) in [(1, "main"), (2, "b"), (3, "b")] {

@@ -48,7 +48,7 @@ fn cross_slot_commands_of_all_nodes_are_named() {
 
 #[test]
 fn nodes_that_cannot_be_asked_are_named() {
-    let mut cluster = groups::start(&["main", "main", "b"]);
+    let mut cluster = groups::start_with(&["main", "main", "b"], &["--cluster-secret", "a"]);
     tell(&mut cluster.connect(2), &["CONFIG SET requirepass secret"]);
     cluster.kill(1);
     let (output, warning) = rebalance(&cluster, &["--dry-run"]);

@@ -81,7 +81,7 @@ class Cluster:
         seed = []
         for group in groups:
             port = free_port()
-            flags = ["--cluster-port", str(port), "--cluster-group", group, *seed]
+            flags = ["--cluster-port", str(port), "--cluster-group", group, "--cluster-secret", "only the nodes have it", *seed]
             self.nodes.append(Server("headcount", program, [*settings, *flags]))
             seed = seed or ["--cluster-peer", f"127.0.0.1:{port}"]
         self.wait_for_all("INFO", lambda info: has_joined(info, len(groups) - 1), "the nodes connect to each other")

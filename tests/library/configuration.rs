@@ -455,6 +455,11 @@ proptest! {
         if config.one_address.primary_prefixes.is_empty() {
             config.one_address.primary_prefixes = settable.one_address.primary_prefixes.clone();
         }
+        // Nor does one run with a directive that would give no safety.
+        while let Err(SetError::Failed { name, .. }) = config.set::<&str>(&[], false) {
+            let directive = table::find(name.as_bytes()).expect("a directive");
+            directive.set(&mut config, &[&directive.show(&Config::default())]).expect("its default");
+        }
         let open = |mut config: Config| {
             config.enable.protected_configs = Permission::Yes;
             config

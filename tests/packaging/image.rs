@@ -128,7 +128,7 @@ fn the_health_check_needs_no_setup() {
 #[test]
 fn a_node_that_waits_for_its_data_is_not_healthy() {
     let waits = "--cluster-port 7379 --cluster-peer 127.0.0.1:9 --cluster-node-timeout 3600000";
-    for flags in ["", "--requirepass secret"] {
+    for flags in ["", "--requirepass secret --cluster-secret other"] {
         let container = Container::new();
         let _server = container.serve(&format!("{waits} {flags}"));
         eventually("it is loading", || container.health().expect_err(flags).contains("loading"));
@@ -136,4 +136,17 @@ fn a_node_that_waits_for_its_data_is_not_healthy() {
         let status = container.command("HEALTHCHECK", "").output().expect("a check").status;
         assert_eq!(status.code(), Some(1));
     }
+}
+
+/// Without HTTP, only a check that logs in can tell.
+#[needs("user-namespaces")]
+#[test]
+fn the_health_check_logs_in_with_the_file_of_the_password() {
+    let container = Container::new();
+    fs::write(container.volume.path().join("password"), "secret\n").expect("a file");
+    let _server = container.serve(
+        "--requirepass-file /data/password --cluster-secret other --http-port 0 \
+         --cluster-port 7379 --cluster-peer 127.0.0.1:9 --cluster-node-timeout 3600000",
+    );
+    eventually("it is loading", || container.health().is_err_and(|it| it.contains("loading")));
 }

@@ -27,6 +27,8 @@ const ADDED: &[&str] = &[
     // These fields are from Redis 7.4.
     "pubsub_clients",
     "expired_subkeys",
+    // This field is from Redis 8.
+    "acl_access_denied_tls_cert",
     // This field is from Valkey.
     "availability_zone",
     // These fields are Headcount's own.

@@ -3,6 +3,7 @@
 use headcount_testkit as support;
 use headcount_testkit::{seeds, shrinking};
 
+mod access;
 mod acl;
 mod backups;
 mod blocking;

@@ -127,15 +127,18 @@ impl Drop for ReportOnPanic<'_> {
     }
 }
 
+const SECRET: &str = "only the nodes have it";
+
 /// Starts a node for each list of flags. The last one starts first, and the others join it.
 fn start_nodes(flags_of_nodes: &[&[&str]]) -> Vec<Server> {
     let ports: Vec<String> = flags_of_nodes.iter().map(|_| free_port().to_string()).collect();
     let peer = format!("127.0.0.1:{}", ports.last().expect("a node"));
     let start = |(flags, port): (&&[&str], &String)| {
         let common = ["--cluster-port", port, "--cluster-peer", &peer];
-        let timeout = ["--cluster-node-timeout", LONG_TIMEOUT_MS];
+        // Some transcripts set a password, which needs a secret.
+        let others = ["--cluster-node-timeout", LONG_TIMEOUT_MS, "--cluster-secret", SECRET];
         let peers = if peer.ends_with(port) { &common[..2] } else { &common };
-        Server::headcount(&[peers, &timeout, flags].concat())
+        Server::headcount(&[peers, &others, flags].concat())
     };
     let mut nodes: Vec<Server> = flags_of_nodes.iter().zip(&ports).rev().map(start).collect();
     nodes.reverse();

@@ -1,7 +1,9 @@
 //! Certificates for tests of TLS.
 
 use headcount_net::ClientTls;
-use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, date_time_ymd};
+use rcgen::{
+    BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, SanType, date_time_ymd,
+};
 use std::fs;
 use std::path::Path;
 use tempfile::TempDir;
@@ -29,10 +31,14 @@ impl Authority {
         authority
     }
 
-    /// Writes a certificate that expires at the beginning of `year`, and its key.
+    /// Writes a certificate that expires at the beginning of `year`, and its key. It has the common
+    /// name `name`, and the URI `urn:name`.
     pub fn sign(&self, name: &str, year: i32) {
         let names = ["127.0.0.1".to_owned(), "localhost".to_owned()];
         let mut params = CertificateParams::new(names).expect("names");
+        params.distinguished_name.push(DnType::CommonName, name);
+        let uri = format!("urn:{name}").try_into().expect("ASCII");
+        params.subject_alt_names.push(SanType::URI(uri));
         params.not_before = date_time_ymd(2000, 1, 1);
         params.not_after = date_time_ymd(year, 1, 1);
         let key = KeyPair::generate().expect("a key");

@@ -13,6 +13,7 @@ pub(crate) mod refusal;
 mod reservations;
 pub(crate) mod resolved;
 pub(crate) mod script_request;
+pub mod secrets;
 pub mod synced;
 pub mod undo;
 pub mod users;

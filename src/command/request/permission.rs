@@ -197,6 +197,18 @@ pub(crate) fn note_failed_auth(
     note_denial(node, &session.client, Reason::Auth, context(session), name, user, now_ms);
 }
 
+/// Logs a new client in as the first of `names` that is an enabled user. If none is, ACL LOG gets
+/// the last name, as in Valkey.
+pub fn log_in_by_certificate(node: &Node, client: &ClientHandle, names: &[Vec<u8>], now_ms: u64) {
+    let mut accounts = names.iter().filter_map(|name| node.access.get(name));
+    if let Some(account) = accounts.find(|account| account.user().is_enabled()) {
+        client.edit_names(|names| names.account = Some(account));
+    } else if let Some(name) = names.last() {
+        let (reason, context) = (Reason::TlsCertificate, DenialContext::TopLevel);
+        note_denial(node, client, reason, context, b"", name, now_ms);
+    }
+}
+
 fn note_denial(
     node: &Node,
     client: &ClientHandle,

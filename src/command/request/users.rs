@@ -6,7 +6,9 @@ use headcount_acl::{
     DEFAULT_USER, RuleContext, UnknownNames, User, Users, is_valid_name, merge_selectors,
     parse_file,
 };
-use headcount_config::{PubsubDefault, UserLine, plain_text};
+use headcount_config::{
+    Config, PubsubDefault, Secret, TlsAuthClients, TlsCluster, UserLine, plain_text,
+};
 use headcount_node::Node;
 use headcount_system as system;
 use std::fs;
@@ -15,6 +17,46 @@ use std::path::Path;
 const TWO_PLACES: &str = "Configuring Redis with users defined in redis.conf and at the same setting an \
     ACL file path is invalid. This setup is very likely to lead to configuration errors and security \
     holes, please define either an ACL file or declare users directly in your redis.conf, but not both.";
+
+const NO_SECRET: &str = "this node restricts its clients, so it needs a cluster-secret: without one, \
+    any node can join, and then read and change all keys. Give all nodes the same one, such as \
+    `openssl rand -hex 16` prints";
+
+const OTHER_PASSWORDS: &str = "requirepass is not among the passwords that the user 'default' is \
+    given. Remove the one that is outdated";
+
+/// Checks that joining the cluster gives nobody more than a client gets without a login. `default`
+/// is the default user.
+///
+/// `tls-cluster` does not replace a password's protection, because the authority that signs the
+/// certificates of peers also signs those of clients.
+pub(crate) fn check_peers(config: &Config, default: &User) -> Result<(), &'static str> {
+    let Config { tls, .. } = config;
+    let needs_certificate =
+        config.port == 0 && tls.port != 0 && tls.auth_clients == TlsAuthClients::Yes;
+    let is_open = default.is_enabled()
+        && default.needs_no_password()
+        && default.is_unrestricted()
+        && (!needs_certificate || tls.cluster == TlsCluster::Yes);
+    let admits_any_peer = config.cluster_port != 0 && config.cluster_secret.is_empty();
+    if admits_any_peer && !is_open { Err(NO_SECRET) } else { Ok(()) }
+}
+
+/// Returns the default user as a file describes it, if it does, with `requirepass` in force.
+///
+/// # Errors
+/// The file gives the user only other passwords. One of the two is outdated, and must not be valid.
+fn default_user(config: &Config, described: Option<User>) -> Result<User, &'static str> {
+    let mut user = described.unwrap_or_else(|| User::default_user(None));
+    if let Some(password) = &config.requirepass {
+        if user.password_hashes().next().is_none() {
+            user.set_only_password(Some(password));
+        } else if user.is_enabled() && !user.admits(password) {
+            return Err(OTHER_PASSWORDS);
+        }
+    }
+    Ok(user)
+}
 
 pub(crate) fn rules(node: &Node) -> RuleContext<'static> {
     let all_channels = node.config().users.channels == PubsubDefault::AllChannels;
@@ -37,19 +79,25 @@ fn warn_of_unknown_rules(name: &[u8], user: &User) {
     }
 }
 
-/// Reads the users of an ACL file. Fails with all errors of the file, worded as in Redis.
+/// Reads the users of an ACL file, and adds the default user if it is missing. Fails with all
+/// errors of the file, worded as in Redis.
 pub(crate) fn read_file(node: &Node, path: &Path) -> Result<Users, String> {
     let shown = path.display().to_string();
     let text = fs::read(path).map_err(|error| {
         format!("Error loading ACLs, opening file '{shown}': {}", system::error_text(&error))
     })?;
-    let users = parse_file(&plain_text(text), &shown, saved_rules(node))?;
-    if users.is_empty() {
-        tracing::warn!(
-            "The ACL file '{shown}' has no users, so the default user may do everything without a \
-             password"
-        );
+    let mut users = parse_file(&plain_text(text), &shown, saved_rules(node))?;
+    let config = node.config();
+    if users.is_empty() && config.requirepass.is_none() {
+        return Err(format!(
+            "The ACL file '{shown}' has no users, so anyone could do everything without a password. \
+             Add a user or set requirepass. To admit everybody, write `user default on nopass ~* &* \
+             +@all`"
+        ));
     }
+    let default = default_user(&config, users.remove(DEFAULT_USER))?;
+    check_peers(&config, &default)?;
+    users.insert(DEFAULT_USER.to_vec(), default);
     users.iter().for_each(|(name, user)| warn_of_unknown_rules(name, user));
     Ok(users)
 }
@@ -57,7 +105,7 @@ pub(crate) fn read_file(node: &Node, path: &Path) -> Result<Users, String> {
 /// Loads the users of the configuration, or of the ACL file that it names.
 ///
 /// # Errors
-/// A user is invalid, so the server must not start.
+/// A user is invalid, or peers would get around the users, so the server must not start.
 pub fn load_at_start(node: &Node) -> Result<(), String> {
     let config = node.config();
     if let Some(path) = &config.users.file {
@@ -69,9 +117,14 @@ pub fn load_at_start(node: &Node) -> Result<(), String> {
         return Ok(());
     }
     for line in &config.users.lines {
-        node.access.change(&line.name, |_| user_of(node, line))?;
+        let mut user = user_of(node, line)?;
+        if line.name == DEFAULT_USER {
+            user = default_user(&config, Some(user))?;
+        }
+        node.access.change(&line.name, |_| Ok::<_, String>(user))?;
     }
-    Ok(())
+    check_peers(&config, &node.access.default_account().user())
+        .map_err(|reason| format!("Cannot start: {reason}"))
 }
 
 fn user_of(node: &Node, line: &UserLine) -> Result<User, String> {
@@ -105,18 +158,34 @@ fn user_of(node: &Node, line: &UserLine) -> Result<User, String> {
     Ok(user)
 }
 
+/// Returns the current users as they are saved. The password of `requirepass-file` is left out, so
+/// that it stays in that file alone.
+pub(crate) fn saved_users(node: &Node) -> Users {
+    let (accounts, config) = (node.access.all(), node.config());
+    let mut users: Users =
+        accounts.iter().map(|it| (it.name.clone(), User::clone(&it.user()))).collect();
+    let of_file = User::default_user(config.requirepass.as_deref());
+    if let Some(default) = users.get_mut(DEFAULT_USER)
+        && Secret::Password.file(&config).is_some()
+        && default.password_hashes().eq(of_file.password_hashes())
+    {
+        default.remove_passwords();
+    }
+    users
+}
+
 /// Returns the current users as lines for the configuration file. The result is empty if there is
 /// only the default user, and only `requirepass` affects it.
 pub(crate) fn user_lines(node: &Node) -> Vec<UserLine> {
-    let accounts = node.access.all();
+    let users = saved_users(node);
     let default = User::default_user(node.config().requirepass.as_deref());
-    if accounts.len() == 1 && *node.access.default_account().user() == default {
+    if users.len() == 1 && *node.access.default_account().user() == default {
         return Vec::new();
     }
-    let line = |name: &[u8], user: &User| {
+    let line = |(name, user): (Vec<u8>, User)| {
         let rules = user.describe(catalog());
         let rules = rules.split(|byte| *byte == b' ').map(<[u8]>::to_vec).collect();
-        UserLine { name: name.to_vec(), rules }
+        UserLine { name, rules }
     };
-    accounts.iter().map(|account| line(&account.name, &account.user())).collect()
+    users.into_iter().map(line).collect()
 }

@@ -1,10 +1,14 @@
 //! Directives of the cluster.
 
 use super::Mutability::{AtRunTime, AtStart};
-use super::{Directive, DirectiveSection, INT_MAX, LONG_MAX, ValueKind, number, yes_no};
+use super::text::{path_bytes, path_of};
+use super::{
+    Directive, DirectiveSection, INT_MAX, LONG_MAX, ValueKind, number, secret, secret_file, yes_no,
+};
+use crate::Secret;
 use crate::cluster::{
-    CLUSTER_PEER, set_announce, set_announce_host, set_group, set_node_id, set_region, set_secret,
-    set_zone, show_node_id,
+    CLUSTER_PEER, set_announce, set_announce_host, set_group, set_node_id, set_region, set_zone,
+    show_node_id,
 };
 use crate::number::Unit;
 use crate::primary::PRIMARY_PREFIX;
@@ -144,12 +148,19 @@ regions. WAIT with REGIONS counts them. Either all nodes of a cluster should hav
         Directive::new(
             "cluster-secret",
             AtRunTime,
-            ValueKind::Text { get: |config| config.cluster_secret.clone().into(), set: set_secret },
+            secret!(Cluster),
             "Secret shared by all nodes of a cluster. Nodes that do not know it are refused.
 It is never sent. It authenticates nodes, but does not encrypt. When it changes, connections to
-other nodes are closed, and only nodes with the new secret can reconnect.",
+other nodes are closed, and only nodes with the new secret can reconnect. A node needs one
+unless its clients may do everything without a login.",
         )
         .sensitive(),
+        Directive::new(
+            "cluster-secret-file",
+            AtStart,
+            secret_file!(Cluster),
+            "File whose only line is the cluster-secret. It works as requirepass-file does.",
+        ),
         Directive::new(
             "cluster-sync-interval",
             AtRunTime,

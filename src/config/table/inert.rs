@@ -1,5 +1,6 @@
 //! Directives of Redis and Valkey that have no effect in Headcount. They are accepted so that
-//! existing configuration files work, and CONFIG GET returns their values.
+//! existing configuration files work, and CONFIG GET returns their values. A value that asks for
+//! safety is refused: always by `only_default`, or in some configurations by the module `safety`.
 
 use super::Mutability::{AtRunTime, AtStart};
 use super::{Directive, DirectiveSection, ValueKind, Visibility};
@@ -41,7 +42,8 @@ pub(crate) const WITHOUT_EFFECT: DirectiveSection = DirectiveSection {
         at_start("always-show-logo", "no"),
         inert("aof-disable-auto-gc", "no"),
         hidden("aof-load-corrupt-tail-max-size", "0"),
-        inert("aof-load-truncated", "yes"),
+        inert("aof-load-truncated", "yes")
+            .only_default("a log whose last record was cut off by a crash is loaded without it"),
         at_start("aof-rewrite-cpulist", "").aliases(&["aof_rewrite_cpulist"]),
         inert("aof-rewrite-incremental-fsync", "yes"),
         inert("aof-timestamp-enabled", "no"),
@@ -190,19 +192,17 @@ pub(crate) const WITHOUT_EFFECT: DirectiveSection = DirectiveSection {
         hidden("slot-migration-max-failover-repl-bytes", "0"),
         hidden("slowlog-entry-max-argc", "32"),
         hidden("slowlog-entry-max-string-len", "128"),
-        at_start("socket-mark-id", "0"),
+        at_start("socket-mark-id", "0").only_default(
+            "sockets are not marked, so a firewall has to select them by port or user",
+        ),
         hidden("stream-idmp-duration", "100"),
         hidden("stream-idmp-maxsize", "100"),
-        hidden("tls-auth-clients-user", "off"),
-        hidden("tls-auto-reload-interval", "0"),
-        inert("tls-ciphers", ""),
+        hidden("tls-auto-reload-interval", "0")
+            .only_default("certificates are read again only by CONFIG SET tls-cert-file"),
         inert("tls-dh-params-file", ""),
-        list("tls-expected-peer-name", "").visibility(Visibility::ByName),
-        inert("tls-prefer-server-ciphers", "no"),
         inert("tls-replication", "no"),
         inert("tls-session-cache-size", "20480"),
         inert("tls-session-cache-timeout", "300"),
-        inert("tls-session-caching", "yes"),
         hidden("unixsocketgroup", "")
             .only_default("the group of the Unix socket is that of the server's process"),
         hidden("use-exit-on-panic", "no"),

@@ -111,7 +111,27 @@ macro_rules! optional_path {
     };
 }
 
-use {choice, number, optional_path, yes_no};
+/// Defines the kind of a directive that is a `Secret`.
+macro_rules! secret {
+    ($secret:ident) => {
+        ValueKind::Text {
+            get: |config| Secret::$secret.get(config),
+            set: |config, value| Secret::$secret.set(config, value),
+        }
+    };
+}
+
+/// Defines the kind of a directive that names the file of a `Secret`.
+macro_rules! secret_file {
+    ($secret:ident) => {
+        ValueKind::Text {
+            get: |config| Secret::$secret.file(config).map(path_bytes).unwrap_or_default(),
+            set: |config, value| Secret::$secret.set_file(config, path_of(value)),
+        }
+    };
+}
+
+use {choice, number, optional_path, secret, secret_file, yes_no};
 
 /// Limits of the C types that Redis uses for its settings. They appear in its error messages.
 const INT_MAX: i128 = i32::MAX as i128;

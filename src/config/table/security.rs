@@ -4,10 +4,11 @@ use super::Mutability::{AtRunTime, AtStart};
 use super::text::{path_bytes, path_of};
 use super::{
     Directive, DirectiveSection, LONG_MAX, ValueKind, Visibility, choice, number, optional_path,
+    secret, secret_file,
 };
 use crate::number::Unit;
 use crate::renaming::RENAME_COMMAND;
-use crate::{Permission, PubsubDefault, users};
+use crate::{Permission, PubsubDefault, Secret, users};
 use std::path::Path;
 
 pub(crate) const SECURITY: DirectiveSection = DirectiveSection {
@@ -55,16 +56,19 @@ The line may be repeated. ACL rules still use the original names.",
         Directive::new(
             "requirepass",
             AtRunTime,
-            ValueKind::Text {
-                get: |config| config.requirepass.clone().unwrap_or_default(),
-                set: |config, value| {
-                    config.requirepass = (!value.is_empty()).then(|| value.to_vec());
-                    Ok(())
-                },
-            },
-            "Password of the default user, which clients send with AUTH; if empty, none is needed.",
+            secret!(Password),
+            "Password of the default user, which clients send with AUTH; if empty, none is needed.
+It also applies if a `user` line or the aclfile describes that user without a password. If they give it only
+other passwords, the server does not start.",
         )
         .sensitive(),
+        Directive::new(
+            "requirepass-file",
+            AtStart,
+            secret_file!(Password),
+            "File whose only line is the value of requirepass. Of the two directives, the later one counts.
+A relative path begins where the server is started. CONFIG SET with the present path reads the file again.",
+        ),
         Directive::new(
             "user",
             AtStart,

@@ -2,9 +2,10 @@
 
 use super::Mutability::AtRunTime;
 use super::text::{path_bytes, path_of};
-use super::{Directive, DirectiveSection, ValueKind, choice, number, optional_path};
-use crate::choice::{TlsAuthClients, TlsCluster};
+use super::{Directive, DirectiveSection, ValueKind, choice, number, optional_path, yes_no};
+use crate::choice::{TlsAuthClients, TlsAuthClientsUser, TlsCluster};
 use crate::number::Unit;
+use crate::tls::EXPECTED_PEER_NAME;
 use std::path::Path;
 
 /// Defines the kind of a directive that is stored as bytes in `Config`.
@@ -33,6 +34,13 @@ pub(crate) const TLS: DirectiveSection = DirectiveSection {
 With `optional`, clients may have none, but not an invalid one.",
         ),
         Directive::new(
+            "tls-auth-clients-user",
+            AtRunTime,
+            choice!(tls.auth_clients_user, TlsAuthClientsUser),
+            "Logs a client in as the user that its certificate names: by its common name (CN), or by a URI in subjectAltName.
+If there is no such user, or the user is off, the client is like one without a certificate, and ACL LOG has an entry.",
+        ),
+        Directive::new(
             "tls-ca-cert-dir",
             AtRunTime,
             optional_path!(tls.ca_cert_dir),
@@ -52,6 +60,20 @@ With `optional`, clients may have none, but not an invalid one.",
 CONFIG SET reads the files again, also if the names stay the same. New connections then get the new certificate.",
         ),
         Directive::new(
+            "tls-ciphers",
+            AtRunTime,
+            ValueKind::Text {
+                get: |config| config.tls.ciphers.clone().into(),
+                set: |config, value| {
+                    let text = std::str::from_utf8(value).map_err(|_| "argument must be names")?;
+                    config.tls.ciphers = text.to_owned();
+                    Ok(())
+                },
+            },
+            "Accepted cipher suites of TLS 1.2 in OpenSSL's syntax, such as HIGH:!CHACHA20; if empty, all.
+Only those with ECDHE, and with AES-GCM or ChaCha20, are supported.",
+        ),
+        Directive::new(
             "tls-ciphersuites",
             AtRunTime,
             ValueKind::Text {
@@ -62,8 +84,7 @@ CONFIG SET reads the files again, also if the names stay the same. New connectio
                     Ok(())
                 },
             },
-            "Accepted cipher suites of TLS 1.3 by preference, separated by colons; if empty, all.
-Those of TLS 1.2 cannot be chosen: only strong ones are supported.",
+            "Accepted cipher suites of TLS 1.3 by preference, separated by colons; if empty, all.",
         ),
         Directive::new(
             "tls-client-cert-file",
@@ -93,6 +114,13 @@ Those of TLS 1.2 cannot be chosen: only strong ones are supported.",
 the others.",
         ),
         Directive::new(
+            "tls-expected-peer-name",
+            AtRunTime,
+            ValueKind::Words(EXPECTED_PEER_NAME),
+            "Names of which the certificate of a peer needs one; if empty, the authority's signature is enough.
+The common name counts only in a certificate without subjectAltName. It needs `tls-cluster yes`.",
+        ),
+        Directive::new(
             "tls-key-file",
             AtRunTime,
             optional_path!(tls.server.key_file),
@@ -112,6 +140,12 @@ the others.",
             "TCP port for clients that use TLS; 0 for none. With `port 0`, all have to use it.",
         ),
         Directive::new(
+            "tls-prefer-server-ciphers",
+            AtRunTime,
+            yes_no!(tls.prefer_server_ciphers),
+            "Whether the server's order of cipher suites decides, instead of the client's.",
+        ),
+        Directive::new(
             "tls-protocols",
             AtRunTime,
             ValueKind::Text {
@@ -119,6 +153,12 @@ the others.",
                 set: |config, value| config.tls.set_protocols(value),
             },
             "Accepted versions, such as \"TLSv1.2 TLSv1.3\"; if empty, these two. Older ones are not supported.",
+        ),
+        Directive::new(
+            "tls-session-caching",
+            AtRunTime,
+            yes_no!(tls.session_caching),
+            "Whether a client that connects again may resume its session, without a full handshake.",
         ),
     ],
 };

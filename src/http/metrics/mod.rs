@@ -87,7 +87,7 @@ fn collect(app: &App, client: &mut LocalClient) -> Result<String, Failure> {
     write_databases(&mut text, &info);
     cluster::write(&mut text, &info);
     write_commands(&mut text, &info, &histograms);
-    if let Some(expires_s) = app.node.tls.contexts().and_then(|contexts| contexts.expires_s) {
+    if let Some(expires_s) = app.node.tls.expiry().map(|expiry| expiry.at_s) {
         let name = "headcount_tls_certificate_expiry_timestamp_seconds";
         text.family(name, MetricKind::Gauge, "When the first of the TLS certificates expires.");
         text.sample(name, &[], expires_s as f64);

@@ -110,6 +110,7 @@ pub(crate) const TABLE: &[Metric] = &[
     counter("acl_access_denied_cmd", "headcount_acl_denied_total", "").labels(&[("reason", "command")]),
     counter("acl_access_denied_key", "headcount_acl_denied_total", "").labels(&[("reason", "key")]),
     counter("acl_access_denied_channel", "headcount_acl_denied_total", "").labels(&[("reason", "channel")]),
+    counter("acl_access_denied_tls_cert", "headcount_acl_denied_total", "").labels(&[("reason", "tls-cert")]),
     counter("used_cpu_user", "headcount_cpu_seconds_total", "CPU time of the process.").labels(&[("mode", "user")]),
     counter("used_cpu_sys", "headcount_cpu_seconds_total", "").labels(&[("mode", "system")]),
     gauge("peers", "headcount_cluster_peers", "Other members of the cluster."),

@@ -244,7 +244,7 @@ mod tests {
         let failing = |now_ms| Facts {
             now_ms,
             log_failure: Some("No space left on device".to_owned()),
-            certificate_expires_s: Some(1),
+            certificate_expiry: Some(headcount_net::Expiry { at_s: 1, name: String::new() }),
             ..Facts::healthy()
         };
         state.update(&failing(UnixMs::new(11_000)));

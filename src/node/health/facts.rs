@@ -10,6 +10,7 @@ use crate::clock::wall_ms;
 use crate::{ConsensusStats, Node, ScriptKind};
 use headcount_base::{NodeId, UnixMs};
 use headcount_config::{Config, MaxmemoryPolicy};
+use headcount_net::Expiry;
 use headcount_replication::message::TrailingField;
 use headcount_replication::{
     HealthReport, KeyCounts, NodeStatistics, SharedSettings, Status, UserDigests,
@@ -102,7 +103,7 @@ pub(crate) struct Facts {
     /// The running script, if other clients get BUSY errors because of it.
     pub(crate) busy_script: Option<(ScriptKind, Duration)>,
     pub(crate) clients: usize,
-    pub(crate) certificate_expires_s: Option<u64>,
+    pub(crate) certificate_expiry: Option<Expiry>,
     pub(crate) used_bytes: u64,
     /// Memory that waits to be written to disk, which does not count towards `maxmemory`.
     pub(crate) uncounted_bytes: u64,
@@ -174,7 +175,7 @@ impl Facts {
             ),
             busy_script: busy_script(node),
             clients: node.clients.len(),
-            certificate_expires_s: node.tls.contexts().and_then(|contexts| contexts.expires_s),
+            certificate_expiry: node.tls.expiry(),
             used_bytes: allocator::used_bytes(),
             uncounted_bytes: node.uncounted_bytes(),
             resident_bytes: system::resident_bytes(),
@@ -274,7 +275,7 @@ impl Facts {
             recording: RecordingStatus::default(),
             recording_memory: RecordingMemory::default(),
             tokens: TokenStatistics::default(),
-            certificate_expires_s: None,
+            certificate_expiry: None,
             used_bytes: 1 << 20,
             uncounted_bytes: 0,
             resident_bytes: 1 << 20,

@@ -109,7 +109,8 @@ fn clients_refused(facts: &Facts, rises: &Rises) -> Option<Problem> {
 }
 
 fn certificate(facts: &Facts, _: &Rises) -> Option<Problem> {
-    let expires_s = facts.certificate_expires_s?;
+    let expiry = facts.certificate_expiry.as_ref()?;
+    let expires_s = expiry.at_s;
     let left_s = expires_s.saturating_sub(facts.now_ms.seconds());
     let problem = match left_s / DAY_S {
         _ if left_s == 0 => {
@@ -138,7 +139,7 @@ fn certificate(facts: &Facts, _: &Rises) -> Option<Problem> {
     let file = facts.config.tls.server.cert_file.as_ref().map(|path| path.display().to_string());
     Some(
         problem
-            .advice(advice)
+            .advice(format!("It is {}. {advice}", expiry.name))
             .command(format!("CONFIG SET tls-cert-file {}", file.unwrap_or_default()))
             .docs("operate/tls.md#renew-certificates"),
     )

@@ -10,7 +10,8 @@ use glob::{GlobError, MatchOptions, glob_with};
 
 use super::error::{CliError, ConfigSource, LocatedLine};
 use headcount_command::registry;
-use headcount_config::{Config, Line, LineSource, lines, plain_text, quote, table};
+use headcount_command::request::secrets;
+use headcount_config::{Config, Line, LineSource, Secret, lines, plain_text, quote, table};
 
 /// Maximum nesting depth of `include`, which also stops files that include themselves.
 const MAX_INCLUDE_DEPTH: usize = 16;
@@ -39,7 +40,13 @@ impl Loader {
 
     /// Returns the configuration once everything has been read. Fails if the server cannot start
     /// with this combination of directives.
-    pub(crate) fn finish(self) -> Result<Config, CliError> {
+    pub(crate) fn finish(mut self) -> Result<Config, CliError> {
+        for secret in Secret::ALL {
+            if let Err(reason) = secrets::read_file(secret, &mut self.config) {
+                let location = self.locations_of(secret.file_directive()).last().cloned();
+                return Err(refused(location, reason));
+            }
+        }
         if let Err((number, reason)) = registry::check_names(&self.config.renamed_commands) {
             let location = self.locations_of("rename-command").nth(number).cloned();
             return Err(refused(location, reason.to_owned()));

@@ -1,11 +1,13 @@
 //! The health check of a container, which is given neither the server's flags nor its password.
 //!
-//! The entry point records where the server listens. The check sends PING there. A server that
-//! refuses the login is alive, and its `/ready`, which needs none, tells whether it has its data.
+//! The entry point records where the server listens, and its `requirepass-file`. The check sends
+//! PING there. A server that refuses the login is alive, and its `/ready`, which needs none, tells
+//! whether it has its data.
 
 use crate::cli::{Login, ServerAddress};
 use crate::remote::{self, RemoteError};
-use headcount_config::{BindAddress, Config};
+use headcount_command::request::secrets;
+use headcount_config::{BindAddress, Config, Secret};
 use headcount_net::ClientTls;
 use headcount_resp::ErrorCode;
 use serde::{Deserialize, Serialize};
@@ -36,6 +38,7 @@ struct Addresses {
     socket: Option<PathBuf>,
     tls: Option<TcpAddress>,
     http: Option<TcpAddress>,
+    password_file: Option<PathBuf>,
 }
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -63,6 +66,7 @@ impl Addresses {
             socket: config.unix_socket.path.as_ref().map(|path| config.dir.join(path)),
             tls: TcpAddress::of(&config.bind, config.tls.port),
             http: TcpAddress::of(&config.http.bind, config.http.port),
+            password_file: Secret::Password.file(config).map(Path::to_owned),
         }
     }
 
@@ -74,7 +78,16 @@ impl Addresses {
         let tls =
             without_tls.is_none().then(|| ClientTls { is_insecure: true, ..ClientTls::default() });
         let target = without_tls.or(self.tls.clone().map(tcp))?;
-        Some(Login { target, user: None, password: None, tls })
+        Some(Login { target, user: None, password: self.password(), tls })
+    }
+
+    /// Reads the password as the server has done.
+    fn password(&self) -> Option<Vec<u8>> {
+        let path = self.password_file.as_ref()?.as_os_str().as_encoded_bytes();
+        let mut config = Config::default();
+        config.apply(Secret::Password.file_directive(), &[path]).ok()?;
+        secrets::read_file(Secret::Password, &mut config).ok()?;
+        config.requirepass
     }
 }
 

@@ -54,7 +54,7 @@ fn arguments(directive: &'static Directive) -> BoxedStrategy<Vec<Vec<u8>>> {
         ValueKind::Text { .. } if directive.name == "maxmemory-clients" => {
             "0|[1-9][0-9]{0,9}|[1-9][0-9]?%".prop_map(one).boxed()
         }
-        ValueKind::Text { .. } if directive.name == "tls-ciphersuites" => {
+        ValueKind::Text { .. } if directive.name.starts_with("tls-ciphers") => {
             any::<String>().prop_map(one).boxed()
         }
         ValueKind::Text { .. } if directive.name == "tls-protocols" => {
@@ -94,7 +94,7 @@ fn arguments(directive: &'static Directive) -> BoxedStrategy<Vec<Vec<u8>>> {
             "latency-tracking-info-percentiles" => {
                 proptest::collection::vec("[1-9]?[0-9](\\.[1-9])?", 0..4).prop_map(words).boxed()
             }
-            "sentinel-master-name" => {
+            "sentinel-master-name" | "tls-expected-peer-name" => {
                 proptest::collection::vec("[a-z]{1,9}", 1..4).prop_map(words).boxed()
             }
             "rename-command" => any::<[Vec<u8>; 2]>().prop_map(Vec::from).boxed(),

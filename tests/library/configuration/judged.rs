@@ -26,6 +26,8 @@ fn what_cannot_be_honoured_is_refused_with_the_reason() {
         ("min-slaves-to-write", "1", "every node takes writes at all times"),
         ("rdma-port", "6380", "RDMA is not supported"),
         ("import-mode", "YES", "keys always expire"),
+        ("aof-load-truncated", "no", "a log whose last record was cut off"),
+        ("tls-auto-reload-interval", "60", "certificates are read again only by CONFIG SET"),
     ] {
         let error = set_error(&Config::default(), &[(name, given)]);
         assert!(error.contains(reason), "{error}");
@@ -35,6 +37,34 @@ fn what_cannot_be_honoured_is_refused_with_the_reason() {
     }
     let config = parse(b"import-mode yes\nimport-mode no");
     assert_eq!((config.check(), config), (Ok(()), Config::default()));
+}
+
+#[test]
+fn what_asks_for_safety_is_refused_where_it_would_give_none() {
+    let (cluster, with_tls) = ("cluster-port 1", "cluster-port 1\ntls-cluster yes");
+    let optional = "cluster-port 1\ntls-cluster optional";
+    for (name, given, refused_with, accepted_with) in [
+        ("appendfsync", "always", "appendonly no", "appendonly yes"),
+        ("tls-auth-clients-user", "CN", "tls-auth-clients no", "tls-auth-clients optional"),
+        ("tls-replication", "yes", optional, with_tls),
+        ("tls-replication", "YES", cluster, ""),
+        ("tls-expected-peer-name", "db.example.org", optional, with_tls),
+        ("cluster-bus-port-protected-mode", "yes", cluster, "cluster-port 1\ncluster-secret a"),
+        ("cluster-replica-no-failover", "yes", "cluster-port 1\nprimary-prefix a:", cluster),
+        ("propagation-error-behavior", "panic", cluster, ""),
+        ("replica-serve-stale-data", "no", cluster, ""),
+        ("shutdown-on-sigterm", "safe", cluster, ""),
+    ] {
+        let with = |others: &str| parse(format!("{others}\n{name} {given}").as_bytes());
+        assert_eq!(with(refused_with).check().map_err(|it| it.directive), Err(name));
+        assert_eq!(with(accepted_with).check(), Ok(()), "{name}");
+        let error = set_error(&parse(refused_with.as_bytes()), &[(name, given)]);
+        assert!(error.contains(&format!("'{name}') - {name} ")), "{error}");
+    }
+    let error = set_error(&parse(b"appendfsync always"), &[("appendonly", "no")]);
+    assert!(error.contains("appendfsync always needs appendonly yes"), "{error}");
+    let marked = parse(b"socket-mark-id 7").check();
+    assert_eq!(marked.map_err(|it| it.directive), Err("socket-mark-id"));
 }
 
 #[test]
@@ -64,11 +94,6 @@ fn directives_without_their_counterpart_are_noticed() {
         (
             "maxmemory-clients 5%",
             "maxmemory-clients has no effect: it is a percentage of maxmemory, which is not set",
-        ),
-        ("aclfile a\nrequirepass b", "requirepass has no effect with an aclfile"),
-        (
-            "appendonly no\nappendfsync always",
-            "appendfsync always has no effect without appendonly",
         ),
         ("notify-keyspace-events KEAaocS", "notify-keyspace-events publishes nothing for ocS"),
         ("maxmemory-policy allkeys-lrm", "maxmemory-policy allkeys-lrm evicts as allkeys-lru"),

@@ -7,7 +7,7 @@ use headcount_tools::cli::{self, Invocation};
 use std::ffi::OsString;
 
 /// What other directives need.
-const BEFORE: &str = "cluster-port 1\n";
+const BEFORE: &str = "cluster-port 1\ntls-cluster yes\n";
 
 fn read(text: &str, flags: &[&str]) -> Result<Config, String> {
     let arguments = ["-"].iter().chain(flags).map(OsString::from);
@@ -46,7 +46,7 @@ fn sample(directive: &Directive) -> Vec<String> {
         (_, "loadmodule") => "a.so b",
         (_, "rename-command") => "get fetch",
         (_, "save") => "60 1 5 9",
-        (_, "sentinel-master-name") => "jobs shop",
+        (_, "sentinel-master-name" | "tls-expected-peer-name") => "jobs shop",
         (_, "shutdown-on-sigint" | "shutdown-on-sigterm") => "nosave now",
         (_, "user") => "ann on",
         (ValueKind::Words(_), name) if default.is_empty() => panic!("{name} needs a sample"),

@@ -2,7 +2,7 @@
 
 use super::{ADMINISTRATION, BASE};
 use crate::request::redaction::hide;
-use crate::request::users::rules;
+use crate::request::users::{check_peers, rules};
 use crate::table::Command;
 use crate::{After, Call, CommandError};
 use headcount_acl::{DEFAULT_USER, User, is_valid_name};
@@ -41,10 +41,14 @@ fn setuser(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         return Err(CommandError::fixed(text));
     }
     let words: Vec<&[u8]> = call.args.from(3).iter().collect();
-    let rules = rules(call.node);
-    let change = |old: Option<&User>| {
+    let (rules, config) = (rules(call.node), call.node.config());
+    let change = |old: Option<&User>| -> Result<User, String> {
         let user = old.cloned().unwrap_or_else(|| User::new(rules.all_channels));
-        user.with_rules(&words, rules)
+        let user = user.with_rules(&words, rules)?;
+        if name == DEFAULT_USER {
+            check_peers(&config, &user)?;
+        }
+        Ok(user)
     };
     let changed = call.node.access.change(name, change);
     let (account, old) =

@@ -3,7 +3,7 @@
 use super::edit::close_clients;
 use super::{ADMINISTRATION, BASE};
 use crate::request::permission::catalog;
-use crate::request::users::read_file;
+use crate::request::users::{read_file, saved_users};
 use crate::server::replace_file::{failure, replace_file};
 use crate::table::Command;
 use crate::{Call, CommandError};
@@ -47,9 +47,8 @@ fn load(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 
 fn save(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let path = acl_file(call)?;
-    let accounts = call.node.access.all();
-    let users: Vec<_> = accounts.iter().map(|account| account.user()).collect();
-    let named = accounts.iter().zip(&users).map(|(account, user)| (&account.name[..], &**user));
+    let users = saved_users(call.node);
+    let named = users.iter().map(|(name, user)| (&name[..], user));
     if let Err(error) = replace_file(&path, &write_file(named, catalog())) {
         let reason = failure(&path, &error);
         tracing::warn!("ACL SAVE to {} failed: {reason}", path.display());

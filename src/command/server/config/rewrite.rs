@@ -34,7 +34,18 @@ fn write(call: &mut Call<'_, '_>, extent: RewriteScope) -> Result<(), CommandErr
 /// the users are kept in an ACL file.
 fn with_users(node: &Node) -> Config {
     let mut config = Config::clone(&node.config());
-    config.users.lines = if config.users.file.is_some() { Vec::new() } else { user_lines(node) };
+    if config.users.file.is_some() {
+        config.users.lines.clear();
+        return config;
+    }
+    config.users.lines = user_lines(node);
+    // A `requirepass` that ACL SETUSER has revoked would contradict the line of the default user.
+    let default = node.access.default_account().user();
+    let is_valid = |password: &Vec<u8>| !default.needs_no_password() && default.admits(password);
+    if default.is_enabled() && !config.requirepass.as_ref().is_none_or(is_valid) {
+        // An empty password is a valid value.
+        let _ = config.apply("requirepass", &[""]);
+    }
     config
 }
 

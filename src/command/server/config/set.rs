@@ -2,8 +2,10 @@
 
 use super::is_local;
 use crate::request::redaction::hide;
+use crate::request::{secrets, users};
 use crate::{Call, CommandError};
-use headcount_config::{Config, SetError, table};
+use headcount_acl::User;
+use headcount_config::{Config, Secret, SetError, table};
 use headcount_node::Node;
 use headcount_node::clock::unix_ms;
 use headcount_system as system;
@@ -36,6 +38,8 @@ pub(crate) fn set(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     call.session.client.activity.end_request();
     let change = |old: &Config| {
         let mut new = old.set(&pairs, local)?;
+        read_secrets(&mut new, &pairs)?;
+        check_peers(node, old, &new)?;
         put_into_effect(node, old, &mut new, &pairs)?;
         Ok(((), new))
     };
@@ -48,6 +52,25 @@ pub(crate) fn set(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     node.cluster.iter().for_each(|cluster| cluster.wake.notify_one());
     call.reply.ok();
     Ok(())
+}
+
+/// Reads the file of a secret again if its directive is set, which can only be to the same path.
+fn read_secrets(new: &mut Config, pairs: &[(&[u8], &[u8])]) -> Result<(), SetError> {
+    for secret in Secret::ALL {
+        let name = secret.file_directive().as_bytes();
+        if pairs.iter().any(|(said, _)| said.eq_ignore_ascii_case(name)) {
+            secrets::read_file(secret, new).map_err(|reason| SetError::failed(name, reason))?;
+        }
+    }
+    Ok(())
+}
+
+fn check_peers(node: &Node, old: &Config, new: &Config) -> Result<(), SetError> {
+    let mut default = User::clone(&node.access.default_account().user());
+    if new.requirepass != old.requirepass {
+        default.set_only_password(new.requirepass.as_deref());
+    }
+    users::check_peers(new, &default).map_err(|reason| SetError::failed(b"cluster-secret", reason))
 }
 
 fn put_into_effect(

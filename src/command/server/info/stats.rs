@@ -105,6 +105,7 @@ fn errors_and_sockets(node: &Node, report: &mut InfoReport) {
             Reason::Command => "acl_access_denied_cmd",
             Reason::Key => "acl_access_denied_key",
             Reason::Channel => "acl_access_denied_channel",
+            Reason::TlsCertificate => "acl_access_denied_tls_cert",
         };
         report.field(name, count);
     }
