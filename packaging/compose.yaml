@@ -6,15 +6,15 @@ x-node: &node
   build: { context: .., dockerfile: packaging/Dockerfile }
   restart: unless-stopped
   command: &flags
-    - --requirepass
-    - ${HEADCOUNT_PASSWORD:?set HEADCOUNT_PASSWORD}
+    - --requirepass-file
+    - /run/secrets/password
     - --cluster-port
     - "7379"
-    - --cluster-secret
-    - ${HEADCOUNT_SECRET:?set HEADCOUNT_SECRET, such as `openssl rand -hex 16` prints}
+    - --cluster-secret-file
+    - /run/secrets/cluster-secret
     - --cluster-peer
     - nodes:7379
-  environment: { REDISCLI_AUTH: "${HEADCOUNT_PASSWORD}" }
+  secrets: [password, cluster-secret]
   # The name has the addresses of all nodes.
   networks: { default: { aliases: [nodes] } }
 
@@ -33,3 +33,8 @@ services:
     volumes: ["three:/data"]
 
 volumes: { one: {}, two: {}, three: {} }
+
+# Compose writes these variables to files in the containers. `openssl rand -hex 16` prints a good secret.
+secrets:
+  password: { environment: HEADCOUNT_PASSWORD }
+  cluster-secret: { environment: HEADCOUNT_SECRET }

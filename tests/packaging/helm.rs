@@ -69,6 +69,16 @@ impl Objects {
         environment
     }
 
+    /// Writes a file for each key of a Secret, if it is among the objects.
+    pub fn write_secret(&self, name: &str, folder: &Path) {
+        let keys = self.find("Secret", name).and_then(|it| it["stringData"].as_object());
+        for (key, value) in keys.into_iter().flatten() {
+            // A pod that is starting may read the file at this moment.
+            fs::write(folder.join(".new"), string(value)).expect("a file");
+            fs::rename(folder.join(".new"), folder.join(key)).expect("a file");
+        }
+    }
+
     fn value_in(&self, kind: &str, field: &str, reference: &Value) -> Option<String> {
         let object = self.find(kind, string(&reference["name"]));
         let value = object.map(|object| string(&object[field][string(&reference["key"])]));

@@ -162,11 +162,14 @@ impl Kubernetes {
         let mut words = command_line(container, &environment);
         for mount in items(&container["volumeMounts"]) {
             let mut volumes = items(&object["spec"]["template"]["spec"]["volumes"]);
-            let folder = match volumes.find(|volume| volume["name"] == mount["name"]) {
-                Some(volume) => self.path(string(&volume["secret"]["secretName"])),
+            let volume = volumes.find(|volume| volume["name"] == mount["name"]);
+            let secret = volume.map(|volume| string(&volume["secret"]["secretName"]));
+            let folder = match secret {
+                Some(name) => self.path(name),
                 None => self.path(&format!("{}-{pod}", string(&mount["name"]))),
             };
             fs::create_dir_all(&folder).expect("a folder");
+            secret.into_iter().for_each(|name| self.objects.write_secret(name, &folder));
             for word in &mut words {
                 if let Some(rest) = word.strip_prefix(string(&mount["mountPath"])) {
                     *word = format!("{}{rest}", folder.display());

@@ -1,18 +1,21 @@
 //! The Helm chart and the alerts, checked with `helm` and `promtool`.
 //!
-//! - `helm` renders a chart. `values`, `pods` and `subchart` check what becomes of its values.
+//! - `helm` renders a chart. `values`, `pods`, `secrets` and `subchart` check what becomes of its
+//!   values.
 //! - `kubernetes` runs what was rendered, with real nodes, and `scaling` changes such clusters.
 //! - `alerts` inflicts faults on the metrics of a cluster.
-//! - `image` runs the commands of the Dockerfile.
+//! - `image` runs the commands of the Dockerfile, and `debian` the script of the package.
 
 mod helm;
 mod kubernetes;
 mod network;
 
 mod alerts;
+mod debian;
 mod image;
 mod pods;
 mod scaling;
+mod secrets;
 mod subchart;
 mod values;
 

@@ -96,7 +96,10 @@ fn nodes_and_jobs_get_only_their_own_additions() {
     let node = &objects.find("StatefulSet", "hc-b").expect("a group")["spec"]["template"]["spec"];
     assert_eq!(names(&node["containers"]), ["headcount", "upload"]);
     assert_eq!(names(&node["initContainers"]), ["first"]);
-    assert_eq!(names(&node["containers"][0]["volumeMounts"]), ["data", "backups"]);
+    assert_eq!(
+        names(&node["containers"][0]["volumeMounts"]),
+        ["data", "headcount-secret", "backups"]
+    );
     let rules = &node["affinity"]["podAntiAffinity"];
     assert_eq!(items(&rules["preferredDuringSchedulingIgnoredDuringExecution"]).count(), 2);
 

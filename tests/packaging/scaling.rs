@@ -67,7 +67,7 @@ impl Release {
 }
 
 fn with_password(values: &str) -> String {
-    format!("password: '{PASSWORD}'\n{values}")
+    format!("password: '{PASSWORD}'\nclusterSecret: of the nodes\n{values}")
 }
 
 /// Renders the chart. Its jobs give up before the test seems to hang.

@@ -32,9 +32,9 @@ fn application(name: &str, aliases: &[&str], values: &str) -> Result<Objects, St
     let head = json!({ "apiVersion": "v2", "name": name, "version": "1.0.0", "dependencies": all });
     fs::write(parent.join("Chart.yaml"), head.to_string()).expect("a file");
     fs::write(parent.join("templates/settings.yaml"), SETTINGS).expect("a file");
-    // Only one alias derives a Secret, because that is slow.
+    // Only one alias has a Secret of its own, because its checksum is slow.
     let others: String = aliases[1..].iter().map(|it| format!(",{it}.existingSecret=s")).collect();
-    render(&parent, values, &["--set", &format!("a.password=p{others}")])
+    render(&parent, values, &["--set", &format!("a.password=p,a.clusterSecret=s{others}")])
 }
 
 #[needs("helm")]
@@ -76,7 +76,7 @@ fn a_sync_does_not_replace_a_cluster_that_has_the_name_of_the_release() {
     let (renamed, kept) = (with(""), with("a: { fullnameOverride: hc, replicas: 1 }"));
     let mut kubernetes = Kubernetes::new();
     kubernetes.run_hook(&renamed, "pre-upgrade").expect("a first installation");
-    let earlier = render(&released_chart(), "{ password: p, replicas: 1 }", &[]);
+    let earlier = render(&released_chart(), "{ password: p, clusterSecret: s, replicas: 1 }", &[]);
     kubernetes.apply(&earlier.expect("a chart"));
     let refusal = kubernetes.run_hook(&renamed, "pre-upgrade").expect_err("a refusal");
     assert!(refusal.contains("Set fullnameOverride: hc"), "{refusal}");

@@ -1,6 +1,6 @@
 //! What the chart makes of its values: the objects, and the configuration that the server reads.
 
-use crate::helm::{Objects, chart, command_line, container_of, items, name_of};
+use crate::helm::{Objects, chart, command_line, container_of, items, name_of, string};
 use crate::helm::{released_chart, render, selects};
 use crate::kubernetes::IMMUTABLE_FIELDS;
 use crate::output_of;
@@ -17,7 +17,7 @@ use tempfile::TempDir;
 const GROUPS: &str =
     "groups: { b: { replicas: 2, storage: 1Gi, resources: { limits: { cpu: 2 } } } }";
 
-/// Renders the chart with a Secret that exists, which spares the slow derivation of its own.
+/// Renders the chart with a Secret that exists, which spares the slow checksum of its own.
 pub fn rendered(values: &str) -> Result<Objects, String> {
     let mut objects = render(&chart(), values, &["--set", "existingSecret=mine"])?;
     let data = json!({ "password": "p", "cluster-secret": "s" });
@@ -27,11 +27,18 @@ pub fn rendered(values: &str) -> Result<Objects, String> {
 
 /// Returns the configuration that the server reads in the first pod of a StatefulSet.
 pub fn config_of(objects: &Objects, set: &str) -> Config {
-    let container = container_of(objects.find("StatefulSet", set).expect(set));
+    let object = objects.find("StatefulSet", set).expect(set);
+    let container = container_of(object);
     let mut words = command_line(container, &objects.environment(container, &format!("{set}-0")));
     // The entry point writes to its directory.
     let volume = TempDir::new().expect("a folder");
     let dir = std::mem::replace(&mut words[2], volume.path().display().to_string()).into();
+    let mut volumes = items(&object["spec"]["template"]["spec"]["volumes"]);
+    if let Some(secret) = volumes.find(|it| it["name"] == "headcount-secret") {
+        objects.write_secret(string(&secret["secret"]["secretName"]), volume.path());
+        let folder = volume.path().to_string_lossy();
+        words.iter_mut().for_each(|word| *word = word.replace("/headcount-secret", &folder));
+    }
     let parsed = cli::parse(words[1..].iter().map(Into::into), std::io::empty());
     let Ok(Invocation::Container(options)) = parsed else { panic!("{words:?}: {parsed:?}") };
     match headcount_tools::container::enter(&options) {
@@ -82,6 +89,7 @@ fn directives_reach_the_server_as_they_are_written() {
 fn passwords_reach_the_server_as_they_are_written() {
     for (values, flags, expected) in [
         ("password: '0123'\nclusterSecret: '0123'", &[][..], "0123"),
+        ("password: &it \"a\\n\"\nclusterSecret: *it", &[], "a\n"),
         ("", &["--set", "password=12345678,clusterSecret=12345678"], "12345678"),
         ("password: &it ' \"$(a)\\ <no value>'\nclusterSecret: *it", &[], " \"$(a)\\ <no value>"),
     ] {
@@ -95,6 +103,7 @@ fn passwords_reach_the_server_as_they_are_written() {
 #[test]
 fn values_that_worked_with_the_first_chart_give_the_same_configuration_and_volumes() {
     let directives = r#"password: 123456
+clusterSecret: b
 config:
   unixsocketperm: 770
   cluster-announce-ip: $(POD_NAME).example.org
@@ -107,14 +116,19 @@ config:
 "#;
     for values in [
         directives,
-        "{ password: a, replicas: '2', prometheus: 'true', storage: 1000000000, config: null }",
+        "{ password: a, clusterSecret: b, replicas: '2', prometheus: 'true', storage: 1000000000, config: null }",
         "{ password: a, clusterSecret: 7, existingSecret: null, resources: null, prometheus: null }",
     ] {
         let [old, new] =
             [released_chart(), chart()].map(|it| render(&it, values, &[]).expect(values));
         let mut expected = config_of(&old, "hc");
         expected.cluster_announce.host.get_or_insert_with(|| "hc-0.hc-nodes.db.svc".to_owned());
-        assert_eq!(expected, config_of(&new, "hc"), "{values}");
+        expected.apply("http-metrics-without-login", &["no"]).expect("a directive");
+        let mut found = config_of(&new, "hc");
+        for name in ["requirepass-file", "cluster-secret-file"] {
+            found.apply(name, &[""]).expect("the secret stays");
+        }
+        assert_eq!(expected, found, "{values}");
         let [old, new] = [&old, &new].map(|it| &it.find("StatefulSet", "hc").expect("hc")["spec"]);
         for field in IMMUTABLE_FIELDS.into_iter().chain(["replicas"]) {
             assert_eq!(old[field], new[field], "{values}");
@@ -130,6 +144,7 @@ fn what_may_be_misread_or_would_not_be_used_is_refused_by_name() {
         ("password: 1.10", "password"),
         ("password: yes", "password"),
         ("password: null", "password or existingSecret is required"),
+        ("password: a", "clusterSecret or existingSecret is required"),
         ("{ password: a, clusterSecret: 1e6 }", "clusterSecret is not a string"),
     ] {
         let error = render(&chart(), values, &[]).expect_err(values);
@@ -245,9 +260,11 @@ fn the_defaults_of_the_first_chart_are_enough() {
         let from = if name == "values.yaml" { released_chart() } else { chart() };
         symlink(from.join(&name), folder.path().join(name)).expect("a link");
     }
-    // The old defaults name the old image.
-    let expected = render(&chart(), "password: a\nimage: headcount:0.1.0", &[]).expect("a chart");
-    assert_eq!(render(folder.path(), "password: a", &[]), Ok(expected));
+    // The old defaults name the old image, which cannot read secrets from files.
+    let given = "password: a\nclusterSecret: b";
+    let old = format!("{given}\nimage: headcount:0.1.0\nsecretFiles: false");
+    let expected = render(&chart(), &old, &[]).expect("a chart");
+    assert_eq!(render(folder.path(), given, &[]), Ok(expected));
 }
 
 #[test]

@@ -21,9 +21,11 @@ groups: {}
 existingSecret: ""
 # Password of the default user. Required without existingSecret.
 password: ""
-# Secret that the nodes share. If empty, it is derived from the first password. Argo CD derives it anew at each sync: set
-# it before you change the password there.
+# Secret that the nodes share. If empty, `helm install` draws one, and `helm upgrade` keeps it. Argo CD and `helm template`
+# cannot look it up, and so require this value.
 clusterSecret: ""
+# Whether the nodes read both from files. With false they get flags, which images before 0.6.0 need.
+secretFiles: true
 # More directives, such as timeout: 300. Unless the application only counts, begin with these three, which make the pods
 # behind the Service act as one Redis (docs/concepts/primary.md):
 #   primary-prefix: "*"
@@ -51,7 +53,7 @@ topologyKey: kubernetes.io/hostname
 zoneSpread: preferred
 # Seconds after which a job gives up waiting for nodes, when groups or replicas change.
 scaleTimeout: 3600
-# Whether Prometheus finds the nodes by annotations. They carry no login, so everybody in the Kubernetes cluster can read the metrics.
+# Whether Prometheus finds the nodes by annotations. It has to log in, as a user in `config`: docs/operate/kubernetes.md#metrics.
 prometheus: true
 # "writes": a node that refuses writes, because its disk or maxmemory is full, gets no clients. As the nodes of a group hold the same
 # data, that may be all of them at once. "reads": clients go on reading there.

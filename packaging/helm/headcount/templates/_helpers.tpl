@@ -11,7 +11,7 @@ give their own default to each value that version 0.1.0 lacks.
 {{- /* Names the directives in `config` with which the jobs could not find the nodes or log in. There are no jobs then. */}}
 {{- define "headcount.overrides" -}}
 {{- $found := list }}
-{{- $pattern := `(?i)^(aclfile|cluster-(announce|group|port)|port|requirepass|user\W+default|rename-command\W+(auth|cluster|info|ping))["']?( |$)` }}
+{{- $pattern := `(?i)^(aclfile|cluster-(announce|group|port)|port|requirepass(-file)?|user\W+default|rename-command\W+(auth|cluster|info|ping))["']?( |$)` }}
 {{- range $name, $value := .Values.config }}
 {{- range ternary $value (list $value) (kindIs "slice" $value) }}
 {{- with regexFind $pattern (printf "%s %v" $name .) }}{{ $found = append $found (trim .) }}{{ end }}

@@ -19,6 +19,12 @@
 {{- range $name, $secret := dict "tls" $tls.secret "https" $tls.httpSecret }}
 {{- if $secret }}{{ $volumes = append $volumes (dict "name" $name "secret" (dict "secretName" $secret)) }}{{ end }}
 {{- end }}
+{{- $usesFiles := include "headcount.usesSecretFiles" . }}
+{{- if $usesFiles }}
+{{- $keys := list (dict "key" "password" "path" "password") (dict "key" "cluster-secret" "path" "cluster-secret") }}
+{{- $source := dict "secretName" (include "headcount.passwordSecret" .) "items" $keys }}
+{{- $volumes = append $volumes (dict "name" "headcount-secret" "secret" $source) }}
+{{- end }}
 {{- $own := dict "account" (include "headcount.account" .) "volumes" $volumes "mounts" (list (dict "name" "data" "mountPath" "/data")) }}
 {{- $health := dict "path" "/health" "port" $scheme "scheme" (upper $scheme) }}
 {{- $ready := merge (dict "path" (print "/ready?for=" (.Values.readyFor | default "writes"))) $health }}
@@ -59,10 +65,13 @@ spec:
         - name: headcount
           {{- include "headcount.containerFields" $pod | nindent 10 }}
           env:
+            # With this, redis-cli and `headcount status` log in inside the pod.
             - name: REDISCLI_AUTH
               valueFrom: { secretKeyRef: { name: {{ $secret }}, key: password } }
+            {{- if not $usesFiles }}
             - name: CLUSTER_SECRET
               valueFrom: { secretKeyRef: { name: {{ $secret }}, key: cluster-secret } }
+            {{- end }}
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             - name: POD_NAMESPACE
@@ -76,10 +85,17 @@ spec:
             - {{ toJson . }}
             {{- end }}
           args:
+            {{- if $usesFiles }}
+            - --requirepass-file
+            - /headcount-secret/password
+            - --cluster-secret-file
+            - /headcount-secret/cluster-secret
+            {{- else }}
             - --requirepass
             - $(REDISCLI_AUTH)
             - --cluster-secret
             - $(CLUSTER_SECRET)
+            {{- end }}
             - --cluster-port
             - "7379"
             - --cluster-peer
@@ -100,10 +116,6 @@ spec:
             {{- if ne $group.name "main" }}
             - --cluster-group
             - {{ $group.name | quote }}
-            {{- end }}
-            {{- if $.Values.prometheus }}
-            - --http-metrics-without-login
-            - "yes"
             {{- end }}
             {{- with include "headcount.tlsArguments" $tls }}{{ . | trim | nindent 12 }}{{ end }}
             {{- with include "headcount.config" $ }}{{ . | trim | nindent 12 }}{{ end }}
