@@ -1,9 +1,10 @@
 //! SUNION, SINTER and SDIFF, and their STORE variants.
 
 use super::reply_count;
+use crate::shared::stored_deadlines::{self, KeptBy};
 use crate::{Args, Call, CommandError};
 use foldhash::{HashSet, HashSetExt};
-use headcount_store::{AccessError, EventClasses, KeyRef, Keys, SetView};
+use headcount_store::{AccessError, AnySet, EventClasses, KeyRef, Keys, SetView};
 
 /// The source sets in the order of the arguments; `None` is a missing key.
 pub(super) type Sources<'v> = [Option<SetView<'v>>];
@@ -26,13 +27,18 @@ pub(super) fn show(call: &mut Call<'_, '_>, operation: Operation) -> Result<(), 
 pub(super) fn store(
     call: &mut Call<'_, '_>,
     event: &'static str,
+    kept_by: KeptBy,
     operation: Operation,
 ) -> Result<(), CommandError> {
     let destination = call.key(1);
     let sources = sources(call.keys, call.session.db, call.args.from(2))?;
     let members: Vec<Vec<u8>> = operation(&sources).into_iter().map(<[u8]>::to_vec).collect();
+    let names = members.iter().map(Vec::as_slice);
+    let sources: Vec<_> = sources.into_iter().map(|set| set.map(AnySet::Set)).collect();
+    let deadlines = stored_deadlines::of(names.clone(), &sources, kept_by);
+    drop(sources);
     call.keys.notify_missed(true);
-    let was_there = call.keys.replace_set(destination, members.iter().map(|member| &member[..]));
+    let was_there = call.keys.replace_set_until(destination, names.zip(deadlines.iter()));
     match members.is_empty() {
         true => call.keys.notify_deleted(was_there, destination),
         false => call.keys.notify(EventClasses::SET, event, destination),

@@ -28,8 +28,8 @@ pub(super) fn srem(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     Ok(())
 }
 
-/// Moves a member by SREM and SADD. The member's deadline is not moved, and one that it already has
-/// in the destination is kept.
+/// Moves a member by SREM and SADD. The member takes its deadline along. If the destination has the
+/// member already, the later deadline counts, as in a union.
 pub(super) fn smove(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let moved = move_member(call)?;
     reply_count(call, usize::from(moved));
@@ -43,14 +43,15 @@ fn move_member(call: &mut Call<'_, '_>) -> Result<bool, CommandError> {
     // As in Redis, the destination's type does not matter if the source is missing. Otherwise both
     // types are checked before anything changes.
     let Some(source) = call.keys.set(from)? else { return Ok(false) };
-    let is_there = source.contains(member);
-    call.keys.set(to)?;
-    if !is_there || from.name == to.name {
-        return Ok(is_there);
-    }
+    let moved = source.deadline(member);
+    let known = call.keys.set(to)?.and_then(|set| set.deadline(member));
+    let Some(moved) = moved.filter(|_| from.name != to.name) else { return Ok(moved.is_some()) };
+    let at_ms = known.map_or(moved, |known| known.zip(moved).map(|(one, other)| one.max(other)));
+    let is_kept = at_ms == known.flatten();
+    let deadline = if is_kept { MemberDeadline::Keep } else { MemberDeadline::Set(at_ms) };
     call.keys.edit_set(from, Missing::Skip, |set| set.remove(member))?;
     member_deadline::removed(call.keys, EventClasses::SET, "srem", from)?;
-    let add = |set: &mut SetEdit<'_>| set.insert(member, MemberDeadline::Keep);
+    let add = |set: &mut SetEdit<'_>| set.insert(member, deadline);
     if call.keys.edit_set(to, Missing::Create, add)? == Some(true) {
         call.keys.notify(EventClasses::SET, "sadd", to);
     }

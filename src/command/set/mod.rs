@@ -13,6 +13,7 @@ mod saddex;
 mod scan;
 
 use super::Call;
+use super::shared::stored_deadlines::KeptBy;
 use super::table::common::{
     ADDS, GROW, GROW_FAST, LOOKS, MOVES, POPS, READS, REMOVES, UPDATES, WRITE_FAST,
 };
@@ -208,7 +209,7 @@ pub(crate) const ROWS: &[Command] = &[
         summary: "Writes the result of SUNION to a key.",
         complexity: "O(N) for N members in all of the sets together",
         syntax: "destination key [key ...]",
-        run: |call| algebra::store(call, "sunionstore", algebra::union),
+        run: |call| algebra::store(call, "sunionstore", KeptBy::Any, algebra::union),
         ..BASE
     },
     Command {
@@ -221,7 +222,9 @@ pub(crate) const ROWS: &[Command] = &[
         complexity: "At most O(N*M) for M sets, of which the smallest has N members",
         syntax: "destination key [key ...]",
         run: |call| {
-            algebra::store(call, "sinterstore", |sources| algebra::intersection(sources).collect())
+            algebra::store(call, "sinterstore", KeptBy::All, |sources| {
+                algebra::intersection(sources).collect()
+            })
         },
         ..BASE
     },
@@ -234,7 +237,7 @@ pub(crate) const ROWS: &[Command] = &[
         summary: "Writes the result of SDIFF to a key.",
         complexity: "O(N) for N members in all of the sets together",
         syntax: "destination key [key ...]",
-        run: |call| algebra::store(call, "sdiffstore", algebra::difference),
+        run: |call| algebra::store(call, "sdiffstore", KeptBy::First, algebra::difference),
         ..BASE
     },
     Command {

@@ -24,5 +24,6 @@ pub(crate) mod scan_options;
 pub mod script_lookup;
 pub(crate) mod script_refusals;
 pub mod sort_options;
+pub(crate) mod stored_deadlines;
 pub(crate) mod stream_keys;
 pub(crate) mod time_unit;

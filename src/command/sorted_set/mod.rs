@@ -13,6 +13,7 @@ mod remove;
 mod reply;
 mod scan;
 
+use super::shared::stored_deadlines::KeptBy;
 use super::table::common::{
     GROW, GROW_FAST, LOOKS, POPS, POPS_ALL, POPS_COUNTED, POPS_COUNTED_SECOND, READS,
     READS_AND_UPDATES, REMOVES, SECOND, UPDATES, WRITE_FAST,
@@ -303,7 +304,7 @@ pub(crate) const ROWS: &[Command] = &[
         complexity: "O(N+M*log(M)) for N members in all inputs together and M in the result",
         syntax: "destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM \
             | MIN | MAX | COUNT>]",
-        run: |call| algebra::store(call, "zunionstore", algebra::union),
+        run: |call| algebra::store(call, "zunionstore", KeptBy::Any, algebra::union),
         ..BASE
     },
     Command {
@@ -317,7 +318,7 @@ pub(crate) const ROWS: &[Command] = &[
                      and M members in the result",
         syntax: "destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM \
             | MIN | MAX | COUNT>]",
-        run: |call| algebra::store(call, "zinterstore", algebra::intersection),
+        run: |call| algebra::store(call, "zinterstore", KeptBy::All, algebra::intersection),
         ..BASE
     },
     Command {
@@ -330,7 +331,7 @@ pub(crate) const ROWS: &[Command] = &[
         complexity: "At most O(L+(N-K)*log(N)) for L members in all inputs together, N in the \
                      first and K in the result",
         syntax: "destination numkeys key [key ...]",
-        run: |call| algebra::store(call, "zdiffstore", algebra::difference),
+        run: |call| algebra::store(call, "zdiffstore", KeptBy::First, algebra::difference),
         ..BASE
     },
 ];

@@ -34,17 +34,25 @@ impl Keys<'_> {
         self.edit_members(key, missing, edit)
     }
 
-    /// SINTERSTORE and similar commands: replaces the key by a set of these members without
-    /// deadlines, or deletes it if there are none. Returns whether the key existed.
+    /// As [`Keys::replace_set_until`], with members that have no deadlines.
     pub fn replace_set<'m>(
         &mut self,
         key: KeyRef<'_>,
         members: impl IntoIterator<Item = &'m [u8]>,
     ) -> bool {
+        self.replace_set_until(key, members.into_iter().map(|name| (name, None)))
+    }
+
+    /// SINTERSTORE and similar commands: replaces the key by a set of these members with their
+    /// deadlines, or deletes it if there are none. Returns whether the key existed.
+    pub fn replace_set_until<'m>(
+        &mut self,
+        key: KeyRef<'_>,
+        members: impl Iterator<Item = (&'m [u8], Option<u64>)>,
+    ) -> bool {
         let exists = self.exists(key).unwrap_or(false);
-        let names = members.into_iter();
         self.refill::<()>(key, Notice::replacing(exists), |set| {
-            names.for_each(|name| _ = set.insert(name, MemberDeadline::Set(None)))
+            members.for_each(|(name, at_ms)| _ = set.insert(name, MemberDeadline::Set(at_ms)))
         });
         exists
     }

@@ -53,17 +53,18 @@ impl Keys<'_> {
         self.edit_members(key, missing, edit)
     }
 
-    /// ZUNIONSTORE and similar commands: replaces the key by a sorted set of these members without
+    /// ZUNIONSTORE and similar commands: replaces the key by a sorted set of these members with their
     /// deadlines, or deletes it if there are none. Returns whether the key existed.
     pub fn replace_sorted<'m>(
         &mut self,
         key: KeyRef<'_>,
-        members: impl Iterator<Item = (&'m [u8], f64)>,
+        members: impl Iterator<Item = (&'m [u8], f64, Option<u64>)>,
     ) -> bool {
         let exists = self.exists(key).unwrap_or(false);
         self.refill::<Score>(key, Notice::replacing(exists), |set| {
-            members
-                .for_each(|(name, score)| set.write_until(name, score, MemberDeadline::Set(None)))
+            for (name, score, at_ms) in members {
+                set.write_until(name, score, MemberDeadline::Set(at_ms));
+            }
         });
         exists
     }
@@ -86,6 +87,22 @@ impl AnySet<'_> {
         match self {
             AnySet::Set(set) => set.contains(member).then_some(1.0),
             AnySet::Sorted(set) => set.score(member),
+        }
+    }
+
+    /// The deadline of a member; `None` if there is no such member.
+    pub fn deadline(&self, member: &[u8]) -> Option<Option<u64>> {
+        match self {
+            AnySet::Set(set) => set.deadline(member),
+            AnySet::Sorted(set) => set.deadline(member),
+        }
+    }
+
+    /// Whether any member may have a deadline.
+    pub fn has_deadlines(&self) -> bool {
+        match self {
+            AnySet::Set(set) => set.has_deadlines(),
+            AnySet::Sorted(set) => set.has_deadlines(),
         }
     }
 

@@ -4,8 +4,9 @@
 mod compute;
 mod options;
 
-use super::events;
+use super::events::{self, StoredMembers};
 use super::reply::{reply_count, reply_members};
+use crate::shared::stored_deadlines::KeptBy;
 use crate::{Call, CommandError};
 use compute::{Source, intersection_len};
 use options::AlgebraOptions;
@@ -34,6 +35,7 @@ pub(super) fn show(
 pub(super) fn store(
     call: &mut Call<'_, '_>,
     name: &'static str,
+    kept_by: KeptBy,
     operation: Operation,
 ) -> Result<(), CommandError> {
     let destination = call.key(1);
@@ -42,11 +44,11 @@ pub(super) fn store(
     let accepted = options::Accepted { weights: name != "zdiffstore", scores: false };
     let options = AlgebraOptions::parse(call.args.from(3 + names.len()), names.len(), accepted)?;
     let members = in_order(operation(&sources, &options)).into_iter();
-    let members: Vec<(Vec<u8>, f64)> =
-        members.map(|(name, score)| (name.to_vec(), score)).collect();
+    let scores = members.map(|(name, score)| (name.to_vec(), score)).collect();
+    let members = StoredMembers::new(scores, &sources, kept_by);
     drop(sources);
-    events::store(call.keys, name, destination, &members);
-    reply_count(call, members.len());
+    let count = events::store(call.keys, name, destination, &members);
+    reply_count(call, count);
     Ok(())
 }
 

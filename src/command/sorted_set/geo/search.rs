@@ -4,10 +4,11 @@ use super::area::SearchArea;
 use super::geohash::Point;
 use super::query::{Form, GeoQuery, Order, StoreTarget};
 use super::read::{reply_distance, reply_place};
-use crate::sorted_set::events;
+use crate::shared::stored_deadlines::KeptBy;
+use crate::sorted_set::events::{self, StoredMembers};
 use crate::sorted_set::reply::reply_count;
 use crate::{Call, CommandError};
-use headcount_store::SortedView;
+use headcount_store::{AnySet, SortedView};
 
 /// A member within the area.
 struct Found<'s> {
@@ -31,11 +32,11 @@ pub(super) fn search(call: &mut Call<'_, '_>, form: Form) -> Result<(), CommandE
             true => found.distance_m / unit_m,
             false => found.score,
         };
-        let members: Vec<_> =
-            found.iter().map(|found| (found.name.to_vec(), score(found))).collect();
+        let scores = found.iter().map(|found| (found.name.to_vec(), score(found))).collect();
+        let members = StoredMembers::new(scores, &[set.map(AnySet::Sorted)], KeptBy::First);
         let event = if form.source() == 2 { "geosearchstore" } else { "georadiusstore" };
-        events::store(call.keys, event, call.key(key), &members);
-        reply_count(call, members.len());
+        let count = events::store(call.keys, event, call.key(key), &members);
+        reply_count(call, count);
         return Ok(());
     }
     let parts = [query.with_distance, query.with_hash, query.with_place];
