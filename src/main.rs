@@ -136,7 +136,7 @@ fn run_node(
     let mut node = Node::new(config, keyspace, headcount_command::registry::all().len());
     if let Some(cluster) = cluster.map(Arc::new) {
         if files.is_some() {
-            export::remove_partial_rdb(&node);
+            export::remove_partial_rdb();
             node.set_disk(Arc::new(Disk::new(cluster.clone())));
         }
         // Without peers, only the disk uses the replication engine.

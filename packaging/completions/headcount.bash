@@ -368,7 +368,7 @@ _headcount() {
             return 0
             ;;
         headcount__subcmd__export)
-            opts="-h -p -s -a --field-deadlines --host --port --socket --user --pass --tls --cacert --cacertdir --cert --key --sni --insecure"
+            opts="-h -p -s -a --field-deadlines --accept-loss --host --port --socket --user --pass --tls --cacert --cacertdir --cert --key --sni --insecure"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
                 return 0
@@ -441,7 +441,7 @@ _headcount() {
             return 0
             ;;
         headcount__subcmd__follow)
-            opts="-h -p -s -a --again --dir --memory --back --source-cacert --source-cacertdir --source-cert --source-key --source-sni --source-insecure --pattern --prefix --db-map --host --port --socket --user --pass --tls --cacert --cacertdir --cert --key --sni --insecure"
+            opts="-h -p -s -a --again --dir --memory --back --accept-loss --source-cacert --source-cacertdir --source-cert --source-key --source-sni --source-insecure --pattern --prefix --db-map --host --port --socket --user --pass --tls --cacert --cacertdir --cert --key --sni --insecure"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
                 return 0
@@ -812,7 +812,7 @@ _headcount() {
             return 0
             ;;
         headcount__subcmd__import)
-            opts="-h -p -s -a --keep-existing --pattern --prefix --db-map --host --port --socket --user --pass --tls --cacert --cacertdir --cert --key --sni --insecure"
+            opts="-h -p -s -a --keep-existing --replace --accept-loss --pattern --prefix --db-map --host --port --socket --user --pass --tls --cacert --cacertdir --cert --key --sni --insecure"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
                 return 0

@@ -82,7 +82,9 @@ complete -c headcount -n "__fish_headcount_using_subcommand import" -l cacertdir
 complete -c headcount -n "__fish_headcount_using_subcommand import" -l cert -d 'A client certificate, if the server asks for one' -r -F
 complete -c headcount -n "__fish_headcount_using_subcommand import" -l key -d 'The private key of that certificate' -r -F
 complete -c headcount -n "__fish_headcount_using_subcommand import" -l sni -d 'The name in the server\'s certificate, if it is not the host' -r
-complete -c headcount -n "__fish_headcount_using_subcommand import" -l keep-existing -d 'Skip keys that the server has already, instead of replacing them'
+complete -c headcount -n "__fish_headcount_using_subcommand import" -l keep-existing -d 'Skip keys that the server has already'
+complete -c headcount -n "__fish_headcount_using_subcommand import" -l replace -d 'Replace keys that the server has already'
+complete -c headcount -n "__fish_headcount_using_subcommand import" -l accept-loss -d 'Import as much as possible of a damaged file, or of one with data that Headcount lacks'
 complete -c headcount -n "__fish_headcount_using_subcommand import" -l tls -d 'Connect by TLS'
 complete -c headcount -n "__fish_headcount_using_subcommand import" -l insecure -d 'Do not verify the server\'s certificate'
 complete -c headcount -n "__fish_headcount_using_subcommand follow" -l dir -d 'Where follow keeps its own copy of the data. The default is headcount/follow in $XDG_STATE_HOME or ~/.local/state' -r -f -a "(__fish_complete_directories)"
@@ -107,6 +109,7 @@ complete -c headcount -n "__fish_headcount_using_subcommand follow" -l key -d 'T
 complete -c headcount -n "__fish_headcount_using_subcommand follow" -l sni -d 'The name in the server\'s certificate, if it is not the host' -r
 complete -c headcount -n "__fish_headcount_using_subcommand follow" -l again -d 'Copy everything again. This replaces what clients of Headcount have written to these keys'
 complete -c headcount -n "__fish_headcount_using_subcommand follow" -l back -d 'Copy Headcount\'s data and changes to Redis instead'
+complete -c headcount -n "__fish_headcount_using_subcommand follow" -l accept-loss -d 'With --back: also copy members with expiry times that Redis cannot hold. They stay there for ever once this subcommand has ended'
 complete -c headcount -n "__fish_headcount_using_subcommand follow" -l source-insecure -d 'Do not verify Redis\'s certificate'
 complete -c headcount -n "__fish_headcount_using_subcommand follow" -l tls -d 'Connect by TLS'
 complete -c headcount -n "__fish_headcount_using_subcommand follow" -l insecure -d 'Do not verify the server\'s certificate'
@@ -143,6 +146,7 @@ complete -c headcount -n "__fish_headcount_using_subcommand export" -l cert -d '
 complete -c headcount -n "__fish_headcount_using_subcommand export" -l key -d 'The private key of that certificate' -r -F
 complete -c headcount -n "__fish_headcount_using_subcommand export" -l sni -d 'The name in the server\'s certificate, if it is not the host' -r
 complete -c headcount -n "__fish_headcount_using_subcommand export" -l field-deadlines -d 'Include the expiry times of hash fields. Only Redis 7.4 and later load such a file'
+complete -c headcount -n "__fish_headcount_using_subcommand export" -l accept-loss -d 'Write the file although Redis would lose limits, linearizable keys or the expiry times of members'
 complete -c headcount -n "__fish_headcount_using_subcommand export" -l tls -d 'Connect by TLS'
 complete -c headcount -n "__fish_headcount_using_subcommand export" -l insecure -d 'Do not verify the server\'s certificate'
 complete -c headcount -n "__fish_headcount_using_subcommand dump" -s h -l host -d 'The host. The default is 127.0.0.1' -r -f -a "(__fish_print_hostnames)"

@@ -427,17 +427,13 @@ pub struct RedisFiles {
     pub dbfilename: PathBuf,
     /// Whether a server without data of its own imports these files.
     pub are_imported: bool,
-    /// Whether each snapshot is also written as the file `dbfilename`.
+    /// Whether snapshots keep the file `dbfilename` up to date.
     pub are_exported: bool,
 }
 
 impl Default for RedisFiles {
     fn default() -> RedisFiles {
-        RedisFiles {
-            dbfilename: PathBuf::from("dump.rdb"),
-            are_imported: true,
-            are_exported: false,
-        }
+        RedisFiles { dbfilename: PathBuf::from("dump.rdb"), are_imported: true, are_exported: true }
     }
 }
 

@@ -4,6 +4,7 @@ use headcount_log::{
     Block, Compression, Directory, FileHeader, SnapshotError, SnapshotWriter, WriteFault,
     remove_covered,
 };
+use headcount_node::paths::is_present;
 use headcount_node::{Disk, Node};
 use headcount_replication::{JournalRecord, Saving, StateBlock, saving};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -55,7 +56,7 @@ pub(crate) fn take(node: &Arc<Node>, disk: &Disk, directory: &Directory, plan: S
             if let Err(error) = remove_covered(directory, number) {
                 tracing::warn!("Cannot remove the log files that the snapshot replaces: {error}");
             }
-            save_rdb(node);
+            save_rdb(node, disk);
         }
         Err(error) => {
             tracing::error!("The snapshot failed: {error}");
@@ -66,23 +67,27 @@ pub(crate) fn take(node: &Arc<Node>, disk: &Disk, directory: &Directory, plan: S
     disk.request_write();
 }
 
-/// Writes an RDB file, if the configuration asks for it. Otherwise, warns of an old one, because
-/// somebody may copy it and take it for a backup.
-fn save_rdb(node: &Arc<Node>) {
-    let files = &node.config().redis_files;
-    let name = files.dbfilename.display();
-    match node.save_rdb {
-        Some(save) if files.are_exported => match save(node, &files.dbfilename) {
-            Ok(()) => tracing::info!("DB saved on disk, in {name}"),
-            Err(error) => {
-                tracing::error!("Cannot write {name}, which keeps its old contents: {error}")
-            }
-        },
-        _ if files.dbfilename.exists() => tracing::warn!(
-            "{name} is out of date, because snapshots go to other files. For backups use backup-interval or `headcount \
-             dump`. To update {name} with each snapshot, set `export-redis-data yes`"
-        ),
-        _ => {}
+/// Writes the RDB file if somebody may copy it: a client has saved, there are save points, or the
+/// file exists and would be out of date otherwise.
+fn save_rdb(node: &Arc<Node>, disk: &Disk) {
+    let config = node.config();
+    let path = &config.redis_files.dbfilename;
+    let is_wanted = disk.snapshots.get().is_rdb_wanted
+        || !config.save_points().is_empty()
+        || is_present(path).unwrap_or(true);
+    // An import that is interrupted reads the file of Redis again.
+    let is_due = is_wanted && config.redis_files.are_exported && !node.is_importing.load(Relaxed);
+    let Some(save) = node.save_rdb.filter(|_| is_due) else { return };
+    let saved = catch_unwind(AssertUnwindSafe(|| save(node, path)));
+    match saved.unwrap_or_else(|_| Err(Failed::Panicked.to_string())) {
+        Ok(()) => tracing::info!("DB saved on disk, in {}", path.display()),
+        Err(error) => {
+            tracing::error!(
+                "Cannot write {}, which keeps its old contents: {error}",
+                path.display()
+            );
+            disk.snapshots.report_rdb_failure();
+        }
     }
 }
 

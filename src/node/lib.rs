@@ -18,6 +18,7 @@ mod cluster;
 mod disk;
 pub mod health;
 mod lifecycle;
+pub mod paths;
 mod pubsub;
 pub mod scripts;
 mod single_server;

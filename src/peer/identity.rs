@@ -2,6 +2,7 @@
 
 use headcount_base::{NodeId, UnixMs};
 use headcount_config::Config;
+use headcount_node::paths::is_present;
 use headcount_replication::ReplicationSettings;
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -92,7 +93,7 @@ impl IdentityFile {
     pub(crate) fn read(&self) -> Result<Option<StoredIdentity>, IdentityError> {
         let text = match fs::read_to_string(&self.path) {
             Ok(text) => text,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            Err(_) if is_present(&self.path).is_ok_and(|is_there| !is_there) => return Ok(None),
             Err(error) => return Err(IdentityError::Read { path: self.shown(), error }),
         };
         match parse(&text) {

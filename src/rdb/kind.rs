@@ -15,6 +15,8 @@ pub enum Kind {
     TimedSet,
     List,
     Stream,
+    /// A key of Headcount's LIMIT, which Redis lacks.
+    Limit,
     /// A sparse array (Redis 8.8).
     Array,
     /// A compressed bitmap (Redis 8.12).
@@ -39,6 +41,7 @@ impl fmt::Display for Kind {
             Kind::TimedSet => out.write_str("set with member TTLs"),
             Kind::List => out.write_str("list"),
             Kind::Stream => out.write_str("stream"),
+            Kind::Limit => out.write_str("limit"),
             Kind::Array => out.write_str("array"),
             Kind::Bitmap => out.write_str("roaring bitmap"),
             Kind::RateLimiter => out.write_str("rate limiter (GCRA)"),

@@ -18,6 +18,13 @@ const CHECKED_VERSION: u32 = 5;
 /// Opcode of an information field (AUX in Redis): a name and a value that describe the file.
 pub(super) const FIELD: u8 = 250;
 
+// The information fields that carry data, which Redis ignores. See docs/design/rdb.md.
+pub(super) const MEMBER_NAME: &[u8] = b"keydb-subexpire-key";
+pub(super) const MEMBER_DEADLINE: &[u8] = b"keydb-subexpire-when";
+pub(super) const LIMIT_NAME: &[u8] = b"headcount-limit-name";
+pub(super) const LIMIT_DEADLINE: &[u8] = b"headcount-limit-deadline";
+pub(super) const LIMIT_PAYLOAD: &[u8] = b"headcount-limit-payload";
+
 /// An entry of an RDB file. Size hints and access times are skipped.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Entry {
@@ -25,8 +32,10 @@ pub enum Entry {
     Database(u64),
     /// A key. [`Reader::next_element`] returns the elements of its value.
     Key(Key),
-    /// Deadline of a member of the last key, as a Unix time in milliseconds (KeyDB).
+    /// Deadline of a member of the last key, as a Unix time in milliseconds.
     MemberDeadline { member: Vec<u8>, deadline_ms: i64 },
+    /// A limit of Headcount, with its DUMP payload.
+    Limit { key: Key, payload: Vec<u8> },
     /// Source code of a function library.
     Library(Vec<u8>),
     /// Data that a module stores besides keys.
@@ -48,7 +57,7 @@ pub struct Reader<S> {
     dialect: Dialect,
     value: ValueReader,
     deadline_ms: Option<i64>,
-    /// Member to which KeyDB's next deadline belongs.
+    /// Name of the member or limit to which the next information field belongs.
     member: Vec<u8>,
     /// Whether the file is the first part of an append-only file.
     begins_log: bool,
@@ -235,8 +244,8 @@ impl<S: ByteSource> Reader<S> {
         Ok(())
     }
 
-    /// Reads an information field, which describes how the file was written. KeyDB also stores the
-    /// deadlines of members as such fields.
+    /// Reads an information field, which describes how the file was written. KeyDB and Headcount
+    /// also store data as such fields.
     fn field(&mut self) -> Result<Option<Entry>, S> {
         let offset = self.input.offset();
         let (mut name, mut value) = (Vec::new(), Vec::new());
@@ -245,8 +254,14 @@ impl<S: ByteSource> Reader<S> {
         match name.as_slice() {
             b"aof-preamble" | b"aof-base" => self.begins_log |= value != b"0",
             b"repl-stream-db" => self.stream_db = parse_u64(&value),
-            b"keydb-subexpire-key" => self.member = value,
-            b"keydb-subexpire-when" => {
+            MEMBER_NAME | LIMIT_NAME => self.member = value,
+            LIMIT_DEADLINE => self.deadline_ms = parse_i64(&value),
+            LIMIT_PAYLOAD => {
+                let name = std::mem::take(&mut self.member);
+                let key = Key { name, kind: Kind::Limit, deadline_ms: self.deadline_ms.take() };
+                return Ok(Some(Entry::Limit { key, payload: value }));
+            }
+            MEMBER_DEADLINE => {
                 let deadline_ms = parse_i64(&value);
                 let deadline_ms =
                     deadline_ms.ok_or(Damage { offset, problem: Problem::MemberDeadline })?;

@@ -2,7 +2,9 @@
 
 use super::input::CRC;
 use super::kind::Kind;
-use super::reader::FIELD;
+use super::reader::{
+    FIELD, LIMIT_DEADLINE, LIMIT_NAME, LIMIT_PAYLOAD, MEMBER_DEADLINE, MEMBER_NAME,
+};
 use super::stream_writer::write_stream;
 use super::value::Element;
 
@@ -79,11 +81,30 @@ pub fn write_payload<'v>(
     let mut payload = Vec::with_capacity(state.map_or(0, |state| 2 * state.len()));
     let version = write_value(kind, elements, &mut payload);
     if let Some(state) = state {
-        payload.push(FIELD);
-        write_string(STATE_FIELD, &mut payload);
-        write_string(state, &mut payload);
+        write_field(STATE_FIELD, state, &mut payload);
     }
     sign(payload, version)
+}
+
+/// Appends the deadline of a member of the last key of a file, in a form that Redis ignores.
+pub fn write_member_deadline(member: &[u8], at_ms: i64, out: &mut Vec<u8>) {
+    write_field(MEMBER_NAME, member, out);
+    write_field(MEMBER_DEADLINE, at_ms.to_string().as_bytes(), out);
+}
+
+/// Appends a limit with its DUMP payload to a file, in a form that Redis ignores.
+pub fn write_limit(name: &[u8], deadline_ms: Option<u64>, payload: &[u8], out: &mut Vec<u8>) {
+    write_field(LIMIT_NAME, name, out);
+    if let Some(at_ms) = deadline_ms {
+        write_field(LIMIT_DEADLINE, at_ms.to_string().as_bytes(), out);
+    }
+    write_field(LIMIT_PAYLOAD, payload, out);
+}
+
+fn write_field(name: &[u8], value: &[u8], out: &mut Vec<u8>) {
+    out.push(FIELD);
+    write_string(name, out);
+    write_string(value, out);
 }
 
 /// Appends the RDB version and the checksum that end a payload.

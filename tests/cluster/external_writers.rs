@@ -73,12 +73,12 @@ const IN_PLACE: &[&str] = &[
     "setbit 20 1; amend x a; \"a\"",
     "setbit 20 1; set a; setbit 6 1; \"c\"",
     "set a; SETBIT key 6 1; DEL key; setbit 20 1; amend x a; \"a\"",
-    "set a; setbit 6 1; SETBIT key 5 1; del; \"g\"",
+    "set a; setbit 6 1; SETBIT key 5 1; refused del; \"g\"",
     "set a; SETBIT key 5 1; setbit 6 1; amend c b; \"f\"",
     "set a; setbit 6 1; SETBIT key 5 1; set x; \"x\"",
     "set 1; SETBIT key 6 1; incrby 1; \"4\"",
     "set 1; SETBIT key 6 1; incrby 1; del; \"3\"",
-    "incrby 0; INCRBY key 1; setbit 6 1; del; \"3\"",
+    "incrby 0; INCRBY key 1; setbit 6 1; refused del; \"3\"",
 ];
 
 fn ask(client: &mut Client, key: &str, command: &str) -> String {
@@ -87,7 +87,10 @@ fn ask(client: &mut Client, key: &str, command: &str) -> String {
 }
 
 fn change(client: &mut Client, key: &str, change: &str) {
-    assert_eq!(ask(client, key, &format!("GUEST key 7 0 -1 {change}")), "OK", "{change}");
+    let refused = change.strip_prefix("refused ");
+    let reply = ask(client, key, &format!("GUEST key 7 0 -1 {}", refused.unwrap_or(change)));
+    let expected = if refused.is_some() { "(error) ERR clients of both servers" } else { "OK" };
+    assert!(reply.starts_with(expected), "{key}: {change}: {reply}");
 }
 
 #[test]
@@ -114,8 +117,9 @@ fn what_an_external_writer_writes_merges_as_if_a_node_had_written_it() {
     }
 
     // DEL of the external writer and of a client leave nothing behind.
-    for key in &keys {
-        change(&mut clients[1], key, "del");
+    for (key, case) in cases() {
+        let is_shared = ["SETBIT", "PFADD"].iter().any(|it| case.on_node_0.starts_with(it));
+        change(&mut clients[1], key, if is_shared { "refused del" } else { "del" });
         ask(&mut clients[2], key, "DEL key");
     }
     cluster.converge();

@@ -429,8 +429,12 @@ fn events_are_not_imported_into_a_server_that_records() {
     ask(client, "XADD hc:feed:k * a b");
     let export = headcount(&server, &["export"]).output().expect("an export");
     fs::write(backup(&folder), export.stdout).expect("a file");
-    let import =
-        || headcount(&server, &["import"]).arg(backup(&folder)).output().expect("an import");
+    let import = || {
+        headcount(&server, &["import", "--replace"])
+            .arg(backup(&folder))
+            .output()
+            .expect("an import")
+    };
     assert!(output_text(&import()).contains("unset events-prefix"));
     client.call(&["CONFIG", "SET", "events-prefix", ""]).expect("a reply");
     assert!(import().status.success());

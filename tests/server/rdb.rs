@@ -4,6 +4,7 @@ use headcount_testkit::properties::rdb_file as properties;
 
 mod any_bytes;
 mod damage;
+mod dump_file;
 mod encodings;
 mod fixtures;
 mod imports;

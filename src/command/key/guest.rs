@@ -33,12 +33,24 @@ const UNKNOWN: CommandError = CommandError::fixed(
     "ERR this change of a guest is unknown here: the server is older than the `headcount follow` that sends it",
 );
 
+const SHARED_BITS: CommandError = CommandError::fixed(
+    "ERR clients of both servers have changed this key in place, so the old bits or elements stay. Delete the key here, too",
+);
+
 fn guest(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let node = parse_u64(&call.args[2]).and_then(|node| u32::try_from(node).ok());
     let node = node.filter(|node| *node > 0).ok_or(CommandError::NOT_INTEGER)?;
     let age_ms = parse_u64(&call.args[3]).ok_or(CommandError::NOT_INTEGER)?;
-    let guest = ExternalWriter { node, age_ms, expires_at_ms: deadline(&call.args[4])? };
     let (name, args) = (call.args[5].to_ascii_lowercase(), call.args.from(6));
+    // The age lets a count continue a member that has expired, which the external writer may be
+    // about to renew or remove. It will do neither to a member that has no deadline there.
+    let is_lasting = match &name[..] {
+        b"hincrby" => args.get(2) == Some(b"lasting"),
+        b"zincrby" => args.get(3) == Some(b"lasting"),
+        _ => false,
+    };
+    let age_ms = if is_lasting { 0 } else { age_ms };
+    let guest = ExternalWriter { node, age_ms, expires_at_ms: deadline(&call.args[4])? };
     let key = call.key(1);
     match &name[..] {
         b"revive" => revive(call, key, guest, args.get(0).ok_or(CommandError::SYNTAX)?)?,
@@ -52,6 +64,9 @@ fn guest(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
             if matches!(change, ExternalChange::WriteParts { .. }) {
                 check_type(call.node, Kind::Stream)?;
             }
+            if let ExternalChange::Delete { unless_renewed } = change {
+                check_deletable(call, key, guest, unless_renewed)?;
+            }
             if call.keys.external().merge(key, guest, &change) {
                 call.keys.notify(class, event, key);
             }
@@ -59,6 +74,21 @@ fn guest(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     }
     call.reply.ok();
     Ok(())
+}
+
+/// Fails if the external writer's bits or registers would outlast its deletion, because they cannot
+/// be told from those of local clients. A key that has expired there may end by its deadline here.
+fn check_deletable(
+    call: &mut Call<'_, '_>,
+    key: KeyRef<'_>,
+    guest: ExternalWriter,
+    has_expired: bool,
+) -> Result<(), CommandError> {
+    let (kind, deadline_ms) = call.keys.without_touching(|it| (it.kind(key), it.deadline(key)));
+    let is_shared = kind? == Some(Kind::String)
+        && call.keys.external().written(key, guest.node)? == StringWriters::InPlace;
+    let ends = has_expired && deadline_ms?.flatten().is_some();
+    if is_shared && !ends { Err(SHARED_BITS) } else { Ok(()) }
 }
 
 /// Creates the key again if it has expired here although the external writer has renewed it in
@@ -127,7 +157,8 @@ fn run_in_place(
 }
 
 /// Replaces one string of the external writer by another. If local clients have changed the string
-/// in place, only the bits or HyperLogLog registers that differ are written.
+/// in place, only the bits or HyperLogLog registers that differ are written. Fails if a register
+/// would have to fall.
 fn amend(
     call: &mut Call<'_, '_>,
     key: KeyRef<'_>,
@@ -137,6 +168,10 @@ fn amend(
 ) -> Result<(), CommandError> {
     match (call.keys.external().written(key, guest.node)?, hll::ranks(to), hll::form(to)) {
         (StringWriters::InPlace, Ok(ranks), Ok(form)) => {
+            let falls = |old: &[u8]| old.iter().zip(ranks.iter()).any(|(old, new)| old > new);
+            if hll::ranks(from).is_ok_and(|old| falls(&old[..])) {
+                return Err(SHARED_BITS);
+            }
             merge(call, key, &ranks, form == HllEncoding::Dense)?
         }
         (StringWriters::InPlace, ..) => {

@@ -75,6 +75,7 @@ fn bgsave(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         2 if call.args[1].eq_ignore_ascii_case(b"schedule") => true,
         _ => return Err(CommandError::SYNTAX),
     };
+    snapshots(call)?.want_rdb();
     match begin(call, IN_PROGRESS) {
         Ok(_) => call.reply.simple("Background saving started"),
         Err(error) if error == IN_PROGRESS && schedules => {
@@ -97,6 +98,7 @@ fn bgrewriteaof(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 /// own, which compacts the log, and Redis saves during that too. Only the calling client waits,
 /// while Redis blocks all clients.
 fn save(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
+    snapshots(call)?.want_rdb();
     let number = snapshots(call)?.request_another();
     call.node.disk().into_iter().for_each(|disk| disk.request_write());
     let silent = call.session.is_silent();

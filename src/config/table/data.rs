@@ -82,9 +82,9 @@ in the directory in which it was started.",
             "export-redis-data",
             AtRunTime,
             yes_no!(redis_files.are_exported),
-            "Whether BGSAVE, SAVE and automatic snapshots also write the data as an RDB file, `dbfilename` in `dir`.
-This is for backup jobs that copy dump.rdb, and for tools that read it. Without it, the file stays as
-Redis has left it. `headcount export` writes such a file at any time.",
+            "Whether the data is also written as an RDB file, `dbfilename` in `dir`, for backup jobs that copy dump.rdb.
+BGSAVE, SAVE and save points create the file, and while it exists every snapshot updates it.
+With no, the file stays as it is. `headcount export` writes such a file at any time.",
         ),
         Directive::new(
             "import-redis-data",

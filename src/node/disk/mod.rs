@@ -186,7 +186,7 @@ impl Disk {
         while !self.is_logging() {
             let number = self.snapshots.next();
             self.request_write();
-            if !self.snapshots.done(number).await {
+            if !self.snapshots.done(number).await && !self.is_logging() {
                 self.is_closing.store(false, Ordering::SeqCst);
                 self.request_write();
                 return false;

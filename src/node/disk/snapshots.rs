@@ -19,7 +19,7 @@ pub struct Snapshots {
 #[derive(Clone, Copy, Debug)]
 pub struct SnapshotState {
     /// Whether a snapshot is requested that has not begun.
-    pub(crate) is_requested: bool,
+    pub is_requested: bool,
     /// When the snapshot that is being written was begun; `None` if there is none.
     pub begun: Option<Instant>,
     /// Number of snapshots that have ended, failed ones included.
@@ -39,6 +39,10 @@ pub struct SnapshotState {
     pub changes: u64,
     /// The count of changes when the current snapshot was begun.
     begun_changes: u64,
+    /// Whether a client has run SAVE or BGSAVE, after which it may expect an RDB file.
+    pub is_rdb_wanted: bool,
+    /// Whether the RDB file of the current snapshot could not be written.
+    has_rdb_failed: bool,
     /// The result of the current snapshot, for the disk thread: its size, or `None` if it failed.
     outcome: Option<Option<u64>>,
 }
@@ -62,6 +66,8 @@ impl Default for Snapshots {
             bytes: 0,
             changes: 0,
             begun_changes: 0,
+            is_rdb_wanted: false,
+            has_rdb_failed: false,
             outcome: None,
         };
         Snapshots {
@@ -125,6 +131,17 @@ impl Snapshots {
         self.state.lock().outcome = Some(bytes);
     }
 
+    /// Makes all further snapshots write the RDB file, too.
+    pub fn want_rdb(&self) {
+        self.state.lock().is_rdb_wanted = true;
+    }
+
+    /// Makes the current snapshot count as failed for clients, who would copy an old RDB file
+    /// otherwise. Writes go on, because the node's own files are complete.
+    pub fn report_rdb_failure(&self) {
+        self.state.lock().has_rdb_failed = true;
+    }
+
     /// Called by the disk thread: takes the result that [`Snapshots::report`] has left.
     pub fn take_report(&self) -> Option<Option<u64>> {
         self.state.lock().outcome.take()
@@ -135,12 +152,15 @@ impl Snapshots {
         let mut state = self.state.lock();
         state.took_s = state.begun.take().map(|begun| begun.elapsed().as_secs());
         state.ended += 1;
-        state.failures = state.failures << 1 | u64::from(bytes.is_none());
+        let is_saved = !std::mem::take(&mut state.has_rdb_failed) && bytes.is_some();
+        state.failures = state.failures << 1 | u64::from(!is_saved);
         self.has_failed.store(bytes.is_none(), Ordering::Relaxed);
         if let Some(bytes) = bytes {
-            (state.bytes, state.saved_s) = (bytes, unix_ms() / 1000);
+            (state.bytes, state.changes) = (bytes, state.begun_changes);
+        }
+        if is_saved {
+            state.saved_s = unix_ms() / 1000;
             state.saved += 1;
-            state.changes = state.begun_changes;
         }
         drop(state);
         self.ended.notify_waiters();

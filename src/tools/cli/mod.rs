@@ -28,8 +28,8 @@ pub(crate) use key_map::KeyMap;
 pub(crate) use login::PASSWORD_VARIABLE;
 pub use login::{Login, ServerAddress};
 pub(crate) use options::{
-    ContainerOptions, DemoOptions, ExportOptions, ImportOptions, MigrateOptions, PlannedNode,
-    RebalanceOptions, RestoreOptions, ScaleOptions, ScalePhase, StatusOptions,
+    ContainerOptions, DemoOptions, ExistingKeys, ExportOptions, ImportOptions, MigrateOptions,
+    PlannedNode, RebalanceOptions, RestoreOptions, ScaleOptions, ScalePhase, StatusOptions,
 };
 pub use process_list::hide_secrets;
 pub use syntax::command;

@@ -40,8 +40,28 @@ pub struct ImportOptions {
     pub(crate) file: PathBuf,
     pub(crate) login: Login,
     pub(crate) map: KeyMap,
-    /// Whether keys that already exist on the server are left unchanged.
-    pub(crate) keep_existing: bool,
+    pub(crate) existing: ExistingKeys,
+    /// Whether a file is imported although not all of it can be.
+    pub(crate) accept_loss: bool,
+}
+
+/// What an import does with keys and function libraries that the server has already.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum ExistingKeys {
+    Refuse,
+    Keep,
+    #[default]
+    Replace,
+}
+
+impl ExistingKeys {
+    pub(super) fn of(keeps: bool, replaces: bool) -> ExistingKeys {
+        match (keeps, replaces) {
+            (true, _) => ExistingKeys::Keep,
+            (_, true) => ExistingKeys::Replace,
+            _ => ExistingKeys::Refuse,
+        }
+    }
 }
 
 /// Options of `headcount follow` and `compare`.
@@ -54,6 +74,8 @@ pub struct MigrateOptions {
     pub(crate) map: KeyMap,
     /// `follow`: whether changes go from Headcount to the source, instead of from there.
     pub back: bool,
+    /// `follow --back`: whether members are copied whose expiry times Redis cannot hold.
+    pub(crate) accept_loss: bool,
     /// `follow`: whether to copy everything again.
     pub(crate) again: bool,
     /// `follow`: the directory for the copy of the data by which a second full copy is compared.
@@ -71,6 +93,8 @@ pub struct ExportOptions {
     /// Whether the file contains the expiry times of hash fields. Only Redis 7.4 and later read
     /// such a file.
     pub(crate) field_deadlines: bool,
+    /// Whether the file is completed although Redis would not get all data from it.
+    pub(crate) accept_loss: bool,
 }
 
 /// Options of `headcount restore`.

@@ -5,8 +5,8 @@ use super::Invocation;
 use super::key_map::KeyMapArgs;
 use super::login::LoginArgs;
 use super::options::{
-    ContainerOptions, DemoOptions, ExportOptions, ImportOptions, MigrateOptions, PlannedNode,
-    RebalanceOptions, RestoreOptions, ScaleOptions, ScalePhase, StatusOptions,
+    ContainerOptions, DemoOptions, ExistingKeys, ExportOptions, ImportOptions, MigrateOptions,
+    PlannedNode, RebalanceOptions, RestoreOptions, ScaleOptions, ScalePhase, StatusOptions,
 };
 use super::redis_url::SourceArgs;
 use super::values;
@@ -88,15 +88,24 @@ Example:
 
     /// Copy an RDB or append-only file of Redis or Valkey to a running server
     #[command(after_help = "\
+The file is checked first. Nothing is written if it is damaged, if a part of it cannot be imported, \
+or if the server has one of its keys.
+
 Examples:
   headcount import dump.rdb --port 7001
   headcount import dump.rdb --pattern 'page:*' --prefix old: --db-map 0:3")]
     Import {
         /// The RDB file, the append-only file, or Redis's appendonlydir
         file: PathBuf,
-        /// Skip keys that the server has already, instead of replacing them
+        /// Skip keys that the server has already
         #[arg(long)]
         keep_existing: bool,
+        /// Replace keys that the server has already
+        #[arg(long, conflicts_with = "keep_existing")]
+        replace: bool,
+        /// Import as much as possible of a damaged file, or of one with data that Headcount lacks
+        #[arg(long)]
+        accept_loss: bool,
         #[command(flatten)]
         map: KeyMapArgs,
         #[command(flatten)]
@@ -126,6 +135,10 @@ Examples:
         /// Copy Headcount's data and changes to Redis instead
         #[arg(long, conflicts_with_all = ["again", "dir", "memory"])]
         back: bool,
+        /// With --back: also copy members with expiry times that Redis cannot hold. They stay there
+        /// for ever once this subcommand has ended
+        #[arg(long, requires = "back")]
+        accept_loss: bool,
         #[command(flatten)]
         migration: MigrationArgs,
     },
@@ -152,6 +165,10 @@ Example:
         /// Include the expiry times of hash fields. Only Redis 7.4 and later load such a file
         #[arg(long)]
         field_deadlines: bool,
+        /// Write the file although Redis would lose limits, linearizable keys or the expiry times
+        /// of members
+        #[arg(long)]
+        accept_loss: bool,
         /// A file name, which is refused with a hint
         #[arg(hide = true)]
         file: Option<PathBuf>,
@@ -282,13 +299,15 @@ impl Subcommand {
                 Invocation::Status(Box::new(StatusOptions { login: login.check()?, watch, json }))
             }
             Subcommand::Ping(login) => Invocation::Ping(login.check()?),
-            Subcommand::Import { file, keep_existing, map, login } => {
+            Subcommand::Import { file, keep_existing, replace, accept_loss, map, login } => {
                 let (file, login, map) = (check_file(file)?, login.check()?, map.check()?);
-                Invocation::Import(Box::new(ImportOptions { file, login, map, keep_existing }))
+                let existing = ExistingKeys::of(keep_existing, replace);
+                let options = ImportOptions { file, login, map, existing, accept_loss };
+                Invocation::Import(Box::new(options))
             }
-            Subcommand::Follow { again, dir, memory: memory_max_bytes, back, migration } => {
-                let shared = migration.check()?;
-                let options = MigrateOptions { back, again, dir, memory_max_bytes, ..shared };
+            Subcommand::Follow { again, dir, memory, back, accept_loss, migration } => {
+                let shared = MigrateOptions { memory_max_bytes: memory, ..migration.check()? };
+                let options = MigrateOptions { back, again, dir, accept_loss, ..shared };
                 Invocation::Follow(Box::new(options))
             }
             Subcommand::Compare { sample, migration } => {
@@ -297,9 +316,9 @@ impl Subcommand {
             Subcommand::Export { file: Some(_), .. } => {
                 return Err("export takes no file: it writes to standard output".to_owned());
             }
-            Subcommand::Export { field_deadlines, login, file: None } => {
+            Subcommand::Export { field_deadlines, accept_loss, login, file: None } => {
                 let login = login.check()?;
-                Invocation::Export(Box::new(ExportOptions { login, field_deadlines }))
+                Invocation::Export(Box::new(ExportOptions { login, field_deadlines, accept_loss }))
             }
             Subcommand::Dump { login, .. } => Invocation::Dump(Box::new(login.check()?)),
             Subcommand::Restore { new: true, lost: true, .. } => {
@@ -336,6 +355,7 @@ impl MigrationArgs {
             target: self.login.check()?,
             map: self.map.check()?,
             back: false,
+            accept_loss: false,
             again: false,
             dir: None,
             memory_max_bytes: None,

@@ -64,7 +64,8 @@ fn names_and_passwords_are_bytes() {
         file: OsStr::from_bytes(b"\xff").into(),
         login: Login { password: Some(vec![0xfe]), ..login("127.0.0.1", 6379) },
         map: KeyMap { pattern: Some(b"\xfc*".to_vec()), prefix: vec![0xfd], ..KeyMap::default() },
-        keep_existing: false,
+        existing: ExistingKeys::Refuse,
+        accept_loss: false,
     };
     assert_eq!(parse(words, io::empty()).expect("options"), Invocation::Import(Box::new(expected)));
 }

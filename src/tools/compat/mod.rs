@@ -3,8 +3,6 @@
 
 mod overview;
 
-use std::path::Path;
-
 pub(crate) use overview::overview;
 #[cfg(test)]
 pub(crate) use overview::parse;
@@ -16,10 +14,3 @@ pub(crate) const CANNOT_RESTORE_LOST: &str = "the group's nodes run an earlier r
 /// Why nodes up to 795faf89 get neither the tokens nor the linearizable keys of a backup.
 pub(crate) const CANNOT_RESTORE_SECTION: &str =
     "the server runs an earlier release. Upgrade it, and restore again";
-
-/// Whether a file is named as a partial one of `export-redis-data` was up to 795faf89. Redis uses
-/// these names too.
-pub(crate) fn is_partial_rdb(path: &Path) -> bool {
-    let pid = || path.file_name()?.to_str()?.strip_prefix("temp-")?.strip_suffix(".rdb");
-    pid().is_some_and(|pid| pid.parse::<u32>().is_ok())
-}

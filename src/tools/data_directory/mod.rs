@@ -1,6 +1,7 @@
 //! `headcount check DIRECTORY` and `headcount repair`, which work on the files of a stopped node.
 
 use headcount_disk::DirectoryLock;
+use headcount_node::paths::is_present;
 use std::error::Error;
 use std::io::{self, Write};
 use std::path::Path;
@@ -14,7 +15,7 @@ pub fn check(path: &Path) -> Result<(), Box<dyn Error>> {
     path.metadata().map_err(|error| format!("Cannot check {}: {error}", path.display()))?;
     let inner = path.join(headcount_consensus::FOLDER);
     let mut is_sound = true;
-    for folder in [path, &inner].into_iter().filter(|it| *it == path || it.is_dir()) {
+    for folder in [path].into_iter().chain(is_present(&inner)?.then_some(&*inner)) {
         let (text, starts) = headcount_disk::check_directory(folder)?;
         is_sound &= starts;
         if folder == inner {
@@ -43,15 +44,15 @@ pub fn check(path: &Path) -> Result<(), Box<dyn Error>> {
 pub fn repair(from: &Path, into: &Path) -> Result<(), Box<dyn Error>> {
     from.read_dir()?;
     let inner = from.join(headcount_consensus::FOLDER);
+    let has_inner = is_present(&inner)?;
     let is_voters = headcount_consensus::is_voters(from);
     let home = if is_voters { from.parent().unwrap_or(from) } else { from };
-    let _lock =
-        if is_voters || inner.is_dir() { DirectoryLock::take_if_unused(home)? } else { None };
+    let _lock = if is_voters || has_inner { DirectoryLock::take_if_unused(home)? } else { None };
     if is_voters {
         return Ok(writeln!(io::stdout(), "{}", headcount_consensus::repair_log(from, into)?)?);
     }
     write!(io::stdout(), "{}", headcount_disk::repair_directory(from, into)?)?;
-    if inner.is_dir() {
+    if has_inner {
         let text =
             headcount_consensus::repair_log(&inner, &into.join(headcount_consensus::FOLDER))?;
         writeln!(io::stdout(), "{text}")?;

@@ -67,6 +67,11 @@ pub enum FollowError {
         "This Headcount server is older than `headcount follow` and cannot merge what another server writes. Update it first"
     )]
     OldTarget,
+    #[error(
+        "{key} has members that expire, and {server} cannot expire them. They would stay there for ever once this \
+         subcommand has ended. --accept-loss copies them all the same, and --pattern selects other keys"
+    )]
+    MemberDeadlines { server: ServerAddress, key: String },
     /// The server may accept writes later.
     #[error("{server} does not accept writes: {reason}")]
     NotWritten { server: ServerAddress, reason: String },

@@ -129,6 +129,20 @@ impl<'m> ExternalWrites<'m> {
         self.batch.push(WriteTag { db: self.map.database(key.db), label: change }, &all);
     }
 
+    /// Adds an increment of a field or member. Unless that `expires` in the source, the increment
+    /// must not bring back a count that has expired in Headcount, where it would stay for ever.
+    pub(crate) fn count(
+        &mut self,
+        key: SourceKey<'_>,
+        change: &'static str,
+        words: &[&[u8]],
+        expires: bool,
+    ) {
+        let mut words = SmallVec::<[&[u8]; 4]>::from_slice(words);
+        words.extend((!expires).then_some(&b"lasting"[..]));
+        self.change(key, change, &words);
+    }
+
     /// Adds a command unchanged.
     pub(crate) fn plain(&mut self, db: u64, label: &'static str, words: &[&[u8]]) {
         self.batch.push(WriteTag { db, label }, words);
@@ -225,13 +239,14 @@ impl<'m> ExternalWrites<'m> {
                 if old != value =>
             {
                 let Some(by) = increment_of(Some(old), value) else { return false };
-                self.change(key, "hincrby", &[name, &by]);
+                self.count(key, "hincrby", &[name, &by], after.deadline_ms().is_some());
             }
             (Element::Scored { score: old, .. }, Element::Scored { member, score, .. })
                 if old != score =>
             {
                 let (old, score) = (old.to_string(), score.to_string());
-                self.change(key, "zincrby", &[member, old.as_bytes(), score.as_bytes()]);
+                let words = [member, old.as_bytes(), score.as_bytes()];
+                self.count(key, "zincrby", &words, after.deadline_ms().is_some());
             }
             _ => {}
         }

@@ -63,7 +63,7 @@ fn run(options: &MigrateOptions, left_out: &LeftOut) -> Result<Infallible, Follo
         external_id = recognise(&SourceIdentity::of(&options.source), &mut writer, options)?;
     }
     let spool = Spool::open(options, writer.stored.copy())?;
-    left_out.keep_in(spool.left_out_file());
+    left_out.keep_in(spool.left_out_file()).map_err(|error| spool.io_error(error))?;
     let mut follower = Follower {
         options,
         writer,

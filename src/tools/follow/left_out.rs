@@ -3,9 +3,11 @@
 
 use super::error::FollowError;
 use crate::remote::grouped;
+use headcount_node::paths::read_if_present;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::fs;
+use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -29,15 +31,16 @@ struct LeftOutCounts {
 
 impl LeftOut {
     /// Keeps the counts in a file from now on, and begins with those that the file already has.
-    pub(crate) fn keep_in(&self, file: PathBuf) {
+    pub(crate) fn keep_in(&self, file: PathBuf) -> io::Result<()> {
         let mut counts = self.0.lock();
-        for line in fs::read_to_string(&file).unwrap_or_default().lines() {
+        for line in read_if_present(&file)?.unwrap_or_default().lines() {
             // A line that is damaged still says that something is missing.
             let parsed = line.split_once(' ').and_then(|(n, rest)| Some((n.parse().ok()?, rest)));
             let (count, reason) = parsed.unwrap_or((1, line));
             counts.update(reason, |_| count);
         }
         counts.file = Some(file);
+        Ok(())
     }
 
     /// Counts one write. Returns whether it is the first with this reason.
@@ -134,12 +137,12 @@ mod tests {
     fn every_write_is_counted_although_the_reasons_are_limited() {
         let spool = tempfile::tempdir().expect("a folder");
         let (earlier, later) = (LeftOut::default(), LeftOut::default());
-        earlier.keep_in(spool.path().join("left-out"));
+        earlier.keep_in(spool.path().join("left-out")).expect("no file yet");
         assert!(earlier.result().is_ok());
         let named = (0..1_000).filter(|n| earlier.count(&format!("key\n{}", n / 2))).count();
         assert_eq!(named, REASONS_MAX);
         earlier.save();
-        later.keep_in(spool.path().join("left-out"));
+        later.keep_in(spool.path().join("left-out")).expect("a file");
         assert_eq!(later.suffix(), ", 1,000 left out");
         let listed = later.result().expect_err("something is missing").to_string();
         assert!(listed.contains("  2  key 7\n") && listed.contains("800  further"), "{listed}");

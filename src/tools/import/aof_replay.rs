@@ -42,7 +42,8 @@ impl<'a> AofReplay<'a> {
     }
 
     /// Replays all files and writes the resulting keys to `runner`. `first` is the first file,
-    /// already opened. If a file is damaged, everything before the damage is imported.
+    /// already opened. If a file is damaged and the settings allow it, everything before the damage
+    /// is imported.
     pub(crate) fn run(
         mut self,
         paths: &[PathBuf],
@@ -52,6 +53,22 @@ impl<'a> AofReplay<'a> {
         let read = self.read(paths, first);
         if read.as_ref().is_err_and(|error| !error.is_of_file()) {
             return (self.summary, read);
+        }
+        if let Some(check) = self.settings.check() {
+            let mut writer = KeyWriter::new(runner, &check);
+            *writer.summary() = self.summary.clone();
+            let checked = match &read {
+                Err(damage) if check.refuses_loss => {
+                    Err(ImportError::WouldLose(damage.to_string()))
+                }
+                _ => {
+                    let copied = copy_all(&mut self.scratch, &mut writer);
+                    check.admit(writer.summary(), copied)
+                }
+            };
+            if checked.is_err() {
+                return (writer.sender.summary, checked);
+            }
         }
         let mut writer = KeyWriter::new(runner, self.settings);
         *writer.summary() = self.summary;
@@ -137,7 +154,7 @@ impl<'a> AofReplay<'a> {
         let writes = Flags::WRITE.or(Flags::MAY_WRITE);
         let is_harmless = |flags: Flags| name != SELECT && flags.and(writes) == Flags::NONE;
         if registry::named(args).is_some_and(|entry| is_harmless(entry.command.flags)) {
-            return self.summary.skip(format!("command {}", shown(&name)));
+            return self.summary.ignore(format!("command {}", shown(&name)));
         }
         let result = run_replicated(&mut self.scratch, args, unix_ms(), run_on);
         if let Err(reason) = result

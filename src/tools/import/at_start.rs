@@ -11,6 +11,7 @@ use crate::remote::ProgressMeter;
 use headcount_command::LocalClient;
 use headcount_config::Config;
 use headcount_node::clock::unix_ms;
+use headcount_node::paths::{is_present, naming};
 use headcount_node::{Disk, Node, ShutdownRequest};
 use headcount_store::{FUNCTIONS, Mode, Scope};
 use std::fs::{self, File};
@@ -31,11 +32,16 @@ const POLL: Duration = Duration::from_millis(5);
 #[derive(Debug, Error)]
 pub enum StartImportError {
     #[error(
-        "Cannot import {}: {error}\nTo start without it, set `import-redis-data no`. `headcount import` \
-         then imports as much as it can",
+        "Cannot import {}: {error}\nTo start without it, set `import-redis-data no`. `headcount import \
+         --accept-loss` then imports as much as it can",
         file.display()
     )]
     Import { file: PathBuf, error: ImportError },
+    #[error(
+        "Cannot look for the data of Redis: {0}\nMake it readable for this user. To start without it, set \
+         `import-redis-data no`"
+    )]
+    Unreadable(io::Error),
     #[error("Cannot write {}: {error}", file.display())]
     Marker { file: PathBuf, error: io::Error },
     #[error(
@@ -70,18 +76,25 @@ impl StartImport {
     /// `started_in` is the working directory at startup; data there is only reported, not imported.
     ///
     /// # Errors
-    /// Fails if the directory is not writable, or if an interrupted import cannot be repeated.
+    /// Fails if the directory is not writable, if data of Redis may be there but cannot be read, or
+    /// if an interrupted import cannot be repeated.
     pub fn find(
         config: &Config,
         has_data: bool,
         started_in: &Path,
     ) -> Result<Option<StartImport>, StartImportError> {
         let marker = config.dir.join(MARKER);
-        let was_interrupted = marker.exists();
+        let was_interrupted = is_present(&marker).map_err(StartImportError::Unreadable)?;
         if has_data && !was_interrupted {
             return Ok(None);
         }
-        let mut source = source_in(&config.dir, config);
+        let mut source = match source_in(&config.dir, config) {
+            Err(error) if reason_against(config).is_some() => {
+                tracing::warn!("Cannot look for the data of Redis, which is not imported: {error}");
+                None
+            }
+            found => found.map_err(StartImportError::Unreadable)?,
+        };
         // Repeating the import would delete the imported part first, and in a cluster that would
         // delete the keys of peers.
         if was_interrupted && (source.is_none() || config.cluster_port != 0) {
@@ -95,7 +108,7 @@ impl StartImport {
         {
             return Err(StartImportError::Linearizable { file: file.clone() });
         } else if source.is_none()
-            && let Some(file) = source_in(started_in, config)
+            && let Ok(Some(file)) = source_in(started_in, config)
         {
             report_ignored(&file, "it is not in `dir`");
         }
@@ -169,17 +182,18 @@ fn import(source: &Path, node: &Arc<Node>) -> Result<(), ImportError> {
     let data = RedisData::open(source)?;
     let (begun, mut progress) = (Instant::now(), ProgressMeter::in_log(data.files.bytes()));
     let mut runner = LocalClient::running(node.clone());
+    // The marker undoes an import that fails, so no check has to precede it.
     let (summary, result) = data.import(&ImportSettings::default(), &mut runner, &mut progress);
     result?;
-    let has_problems = summary.problems().is_some() || !summary.missing().is_empty();
+    let losses = summary.losses();
     for line in summary.report(progress.total(0), begun.elapsed()).lines() {
-        match has_problems {
+        match losses.is_some() {
             true => tracing::warn!("{line}"),
             false => tracing::info!("{line}"),
         }
     }
     // Clients would take a part of the data for all of it.
-    summary.problems().map_or(Ok(()), |problems| Err(ImportError::Refusals(problems)))
+    losses.map_or(Ok(()), |losses| Err(ImportError::Refusals(losses)))
 }
 
 pub struct Importing {
@@ -201,8 +215,9 @@ fn stop(node: &Node) {
 }
 
 /// Returns the file that Redis would load from this directory: with `appendonly` the append-only
-/// file, otherwise the RDB file. If that file is missing, the other one is used.
-fn source_in(folder: &Path, config: &Config) -> Option<PathBuf> {
+/// file, otherwise the RDB file. If that file is missing, the other one is used. Fails if it is
+/// unknown whether the preferred file exists, because the other one may be older.
+fn source_in(folder: &Path, config: &Config) -> io::Result<Option<PathBuf>> {
     let named = |directive: &str, name: &str| {
         let value =
             config.inert.values.get(directive).and_then(|value| std::str::from_utf8(value).ok());
@@ -210,14 +225,31 @@ fn source_in(folder: &Path, config: &Config) -> Option<PathBuf> {
     };
     let log = named("appendfilename", "appendonly.aof");
     let log_folder = named("appenddirname", "appendonlydir");
-    let mut manifest = log_folder.join(log.file_name()?).into_os_string();
-    manifest.push(".manifest");
+    let log_name = log.file_name().unwrap_or_default().to_string_lossy();
+    let manifest = log_folder.join(format!("{log_name}.manifest"));
+    let find_log = || match is_present(&manifest)? {
+        false if is_present(&log)? => Ok(Some(log.clone())),
+        // Parts of a log that have lost their manifest are data, too. Their import fails.
+        false if !has_parts(&log_folder, &log_name)? => Ok(None),
+        _ => io::Result::Ok(Some(manifest.clone())),
+    };
     let rdb = folder.join(&config.redis_files.dbfilename);
-    let mut candidates = [PathBuf::from(manifest), log, rdb];
-    if !config.appendonly {
-        candidates.rotate_right(1);
+    let find_rdb = || io::Result::Ok(is_present(&rdb)?.then(|| rdb.clone()));
+    match config.appendonly {
+        true => find_log()?.map_or_else(find_rdb, |log| Ok(Some(log))),
+        false => find_rdb()?.map_or_else(find_log, |rdb| Ok(Some(rdb))),
     }
-    candidates.into_iter().find(|path| path.is_file())
+}
+
+/// Whether a folder has files of the append-only file with this name.
+fn has_parts(folder: &Path, log_name: &str) -> io::Result<bool> {
+    if !is_present(folder)? {
+        return Ok(false);
+    }
+    let entries = fs::read_dir(folder).and_then(Iterator::collect::<io::Result<Vec<_>>>);
+    let (entries, prefix) =
+        (entries.map_err(|error| naming(folder, &error))?, format!("{log_name}."));
+    Ok(entries.iter().any(|entry| entry.file_name().to_string_lossy().starts_with(&prefix)))
 }
 
 /// Returns the reason why a server with this configuration does not import automatically.

@@ -4,8 +4,8 @@ use crate::remote::{CommandRunner, RemoteError, ask};
 use headcount_client::Reply;
 use headcount_rdb::Kind;
 
-/// The commands that a server needs for each type, besides strings and sets. Other types are never
-/// imported.
+/// The commands that a server needs for each type, besides strings, sets and limits. Other types
+/// are never imported.
 const NEEDED: [(Kind, &[u8]); 6] = [
     (Kind::Hash, b"HSET"),
     (Kind::SortedSet, b"ZADD"),
@@ -29,6 +29,6 @@ pub(crate) fn supported_kinds(runner: &mut dyn CommandRunner) -> Result<Vec<Kind
     if !kinds.contains(&Kind::Hash) {
         kinds.retain(|kind| *kind != Kind::TimedHash);
     }
-    kinds.extend([Kind::String, Kind::Set]);
+    kinds.extend([Kind::String, Kind::Set, Kind::Limit]);
     Ok(kinds)
 }

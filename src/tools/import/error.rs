@@ -35,10 +35,22 @@ pub enum ImportError {
     #[error("'{key}' and all that follows was refused: {reason}")]
     Stopped { key: String, reason: String },
     #[error(
-        "{error}\n{} had been imported before that. Importing again does no harm.",
+        "{error}\n{} had been imported before that. With --replace, importing again does no harm.",
         keys(*count)
     )]
     Ended { error: Box<ImportError>, count: u64 },
+    #[error("{0}\nNothing was imported. --accept-loss imports as much as possible.")]
+    WouldLose(String),
+    #[error(
+        "The server has data of the file already, such as {0}\nNothing was imported. --replace overwrites that data, and \
+         --keep-existing keeps it."
+    )]
+    WouldOverwrite(String),
+    #[error(
+        "{} cannot be read twice, which the check before the import needs. Save the data in a file, and import that",
+        file.display()
+    )]
+    Pipe { file: PathBuf },
     #[error("{0}; see above")]
     Refusals(String),
 }

@@ -1,9 +1,11 @@
 //! Sends the commands of an import, and counts what their replies mean for each key.
 
+use super::ImportSettings;
 use super::error::ImportError;
 use super::summary::ImportSummary;
+use crate::cli::ExistingKeys;
 use crate::remote::{
-    CommandBatch, CommandRunner, Pipeline, ask, ask_each, is_lasting, receive, unexpected,
+    CommandBatch, CommandRunner, Pipeline, ask, ask_each, is_lasting, receive, shown, unexpected,
 };
 use crate::transfer::KeyCommand;
 use headcount_client::Reply;
@@ -59,7 +61,9 @@ struct KeyOutcome {
 pub(crate) struct KeySender<'l> {
     pub(crate) runner: &'l mut dyn CommandRunner,
     pub(crate) summary: ImportSummary,
-    keep_existing: bool,
+    pub(crate) existing: ExistingKeys,
+    /// Whether the commands are dropped, after asking whether their keys exist.
+    pub(crate) is_check: bool,
     pipeline: Pipeline<CommandRole>,
     /// The arguments of the next MSET.
     strings: Vec<Vec<u8>>,
@@ -69,18 +73,27 @@ pub(crate) struct KeySender<'l> {
     is_skipping: bool,
 }
 
-impl KeySender<'_> {
-    pub(crate) fn new(runner: &mut dyn CommandRunner, keep_existing: bool) -> KeySender<'_> {
+impl<'l> KeySender<'l> {
+    pub(crate) fn new(
+        runner: &'l mut dyn CommandRunner,
+        settings: &ImportSettings,
+    ) -> KeySender<'l> {
         KeySender {
             runner,
             summary: ImportSummary::default(),
-            keep_existing,
+            existing: settings.existing,
+            is_check: settings.is_check,
             pipeline: Pipeline::default(),
             strings: Vec::new(),
             retries: CommandBatch::default(),
             outcome: KeyOutcome::default(),
             is_skipping: false,
         }
+    }
+
+    /// Whether keys that the server has are overwritten.
+    pub(crate) fn replaces(&self) -> bool {
+        self.existing == ExistingKeys::Replace
     }
 
     /// Adds commands for a collection, which are sent together. `begins` says that they are the
@@ -112,7 +125,7 @@ impl KeySender<'_> {
         deadline_ms: Option<i64>,
     ) -> Result<(), ImportError> {
         self.make_room()?;
-        if deadline_ms.is_none() && !self.keep_existing && key.len() + string.len() <= MSET_BYTES {
+        if deadline_ms.is_none() && self.replaces() && key.len() + string.len() <= MSET_BYTES {
             self.strings.extend([key.to_vec(), string.to_vec()]);
             if self.strings.len() >= 2 * MSET_STRINGS {
                 self.end_mset();
@@ -123,7 +136,7 @@ impl KeySender<'_> {
         let deadline_ms = deadline_ms.map(|at_ms| at_ms.to_string());
         let mut words = vec![b"SET", key, string];
         words.extend(deadline_ms.iter().flat_map(|at_ms| [b"PXAT", at_ms.as_bytes()]));
-        words.extend(self.keep_existing.then_some(&b"NX"[..]));
+        words.extend((!self.replaces()).then_some(&b"NX"[..]));
         self.pipeline.filling.push(STRING, &words);
         Ok(())
     }
@@ -169,7 +182,10 @@ impl KeySender<'_> {
     /// Sends the current batch and reads the replies of the previous one.
     fn send(&mut self) -> Result<(), ImportError> {
         self.end_mset();
-        if self.keep_existing {
+        if self.is_check {
+            return self.count_existing();
+        }
+        if !self.replaces() {
             self.skip_existing()?;
         }
         let previous = self.pipeline.advance(self.runner)?;
@@ -258,6 +274,23 @@ impl KeySender<'_> {
         Ok(())
     }
 
+    /// Drops the current batch, and counts those of its keys that an import would refuse to replace.
+    fn count_existing(&mut self) -> Result<(), ImportError> {
+        let batch = mem::take(&mut self.pipeline.filling);
+        if self.existing != ExistingKeys::Refuse {
+            return Ok(());
+        }
+        let firsts = batch.iter().filter(|(role, _)| role.is_first);
+        let keys: Vec<_> = firsts.map(|(role, words)| words[role.key_at]).collect();
+        for (key, reply) in keys.iter().zip(ask_each(self.runner, b"EXISTS", &keys)?) {
+            if is_existing(reply)? {
+                self.summary.kept += 1;
+                self.summary.first_existing.get_or_insert_with(|| shown(key));
+            }
+        }
+        Ok(())
+    }
+
     /// Removes the commands for existing collections from the current batch. Strings need no such
     /// check, because they are written with `SET … NX`.
     fn skip_existing(&mut self) -> Result<(), ImportError> {
@@ -271,13 +304,8 @@ impl KeySender<'_> {
         let mut replies = ask_each(self.runner, b"EXISTS", &keys)?.into_iter();
         for (role, words) in batch.iter() {
             if role.is_first {
-                self.is_skipping = match is_checked(role).then(|| replies.next()).flatten() {
-                    // The key may exist, and would be overwritten if its group came back in time.
-                    Some(Reply::Error(text)) if is_lasting(&text) => {
-                        return Err(unexpected(&Reply::Error(text)).into());
-                    }
-                    reply => reply == Some(Reply::Integer(1)),
-                };
+                let reply = is_checked(role).then(|| replies.next()).flatten();
+                self.is_skipping = reply.map_or(Ok(false), is_existing)?;
                 self.summary.kept += u64::from(self.is_skipping);
             }
             if !self.is_skipping {
@@ -285,6 +313,15 @@ impl KeySender<'_> {
             }
         }
         Ok(())
+    }
+}
+
+/// Reads the reply of EXISTS.
+fn is_existing(reply: Reply) -> Result<bool, ImportError> {
+    match &reply {
+        // The key may exist, and would be overwritten if its group came back in time.
+        Reply::Error(text) if is_lasting(text) => Err(unexpected(&reply).into()),
+        _ => Ok(reply == Reply::Integer(1)),
     }
 }
 
@@ -323,7 +360,7 @@ mod tests {
         let refusal = Reply::Error(b"NOPERM No permissions to access a key".to_vec());
         let done = Reply::Simple(b"OK".to_vec());
         let mut runner = PreparedReplies([refusal.clone(), done, refusal].into());
-        let mut sender = KeySender::new(&mut runner, false);
+        let mut sender = KeySender::new(&mut runner, &ImportSettings::default());
         for key in [b"one", b"two"] {
             sender.add_string(key, b"text", None).expect("room");
         }
@@ -337,7 +374,8 @@ mod tests {
         for code in ["CLUSTERDOWN", "UNAVAILABLE", "UNKNOWN"] {
             let failure = Reply::Error(format!("{code} no answer").into_bytes());
             let mut runner = PreparedReplies([failure, Reply::Integer(1)].into());
-            let mut sender = KeySender::new(&mut runner, true);
+            let keeping = ImportSettings { existing: ExistingKeys::Keep, ..Default::default() };
+            let mut sender = KeySender::new(&mut runner, &keeping);
             sender.add(Kind::Set, b"key", &[KeyCommand::new("SADD", ["a"])], true).expect("room");
             sender.mark_last();
             let error = sender.finish().expect_err("the import stops");
@@ -351,7 +389,7 @@ mod tests {
         let refusal = Reply::Error(b"ERR invalid expire time".to_vec());
         let replies = [Reply::Integer(0), Reply::Integer(1), refusal.clone(), refusal];
         let mut runner = PreparedReplies(replies.into());
-        let mut sender = KeySender::new(&mut runner, false);
+        let mut sender = KeySender::new(&mut runner, &ImportSettings::default());
         for (names, begins) in [(["UNLINK", "SADD"], true), (["PEXPIREMEMBERAT"; 2], false)] {
             let commands = names.map(|name| KeyCommand::new(name, ["a"]));
             sender.add(Kind::Set, b"key", &commands, begins).expect("room");

@@ -4,8 +4,8 @@ use super::ImportSettings;
 use super::error::ImportError;
 use super::key_sender::KeySender;
 use super::summary::ImportSummary;
-use crate::cli::KeyMap;
-use crate::remote::CommandRunner;
+use crate::cli::{ExistingKeys, KeyMap};
+use crate::remote::{CommandRunner, libraries, shown};
 use crate::transfer::{
     ExpiryCommands, KeyCommand, ValueChunk, ValueEncoder, reference_command, return_command,
 };
@@ -15,14 +15,13 @@ use headcount_resp::KnownError;
 
 /// Writes keys one after the other.
 ///
-/// An existing key is replaced, so repeating an import has no further effect. A string is written
+/// If existing keys are replaced, repeating an import has no further effect. A string is written
 /// with its deadline by a single SET. A collection is deleted, created with its first elements,
 /// given its deadline, and then filled. Deadlines are sent together with what they belong to, so
 /// that an interrupted import cannot leave a key or a member without its deadline.
 pub(crate) struct KeyWriter<'l> {
     pub(crate) sender: KeySender<'l>,
     pub(crate) map: KeyMap,
-    keep_existing: bool,
     encoder: ValueEncoder,
     /// Whether the current key has had a command.
     is_begun: bool,
@@ -34,9 +33,8 @@ impl KeyWriter<'_> {
         settings: &ImportSettings,
     ) -> KeyWriter<'l> {
         KeyWriter {
-            sender: KeySender::new(runner, settings.keep_existing),
+            sender: KeySender::new(runner, settings),
             map: settings.map.clone(),
-            keep_existing: settings.keep_existing,
             encoder: ValueEncoder::new(Kind::String),
             is_begun: false,
         }
@@ -96,9 +94,36 @@ impl KeyWriter<'_> {
         self.write(key, ValueChunk { commands, ..ValueChunk::default() })
     }
 
+    /// Writes a limit from its DUMP payload.
+    pub(crate) fn limit(&mut self, key: &Key, payload: &[u8]) -> Result<(), ImportError> {
+        self.begin(key);
+        let commands = vec![KeyCommand::new("RESTORE", [b"0", payload])];
+        self.write(key, ValueChunk { commands, ..ValueChunk::default() })?;
+        self.end(key).map(drop)
+    }
+
+    /// Counts a library if an import would refuse to replace one of the same name.
+    fn check_library(&mut self, code: &[u8]) {
+        if self.sender.existing != ExistingKeys::Refuse {
+            return;
+        }
+        // If the server does not list its libraries, FUNCTION LOAD finds the clash.
+        let known = libraries(self.sender.runner).unwrap_or_default();
+        if known.iter().any(|known| library_name(known) == library_name(code)) {
+            let summary = self.summary();
+            summary.kept_libraries += 1;
+            let name = shown(library_name(code).unwrap_or_default());
+            summary.first_existing.get_or_insert(format!("the function library {name}"));
+        }
+    }
+
     pub(crate) fn library(&mut self, code: &[u8]) -> Result<(), ImportError> {
+        if self.sender.is_check {
+            self.check_library(code);
+            return Ok(());
+        }
         let load: [&[u8]; 3] = [b"FUNCTION", b"LOAD", b"REPLACE"];
-        let words = if self.keep_existing { &load[..2] } else { &load[..] };
+        let words = if self.sender.replaces() { &load[..] } else { &load[..2] };
         let reply = self.sender.call(&[words, &[code]].concat())?;
         let summary = self.summary();
         match reply {
@@ -124,7 +149,7 @@ impl KeyWriter<'_> {
         if is_first && let Some(at_ms) = key.deadline_ms {
             commands.insert(1, KeyCommand::new("PEXPIREAT", [at_ms.to_string()]));
         }
-        if is_first && !self.keep_existing {
+        if is_first && self.sender.replaces() {
             commands.insert(0, KeyCommand::new("UNLINK", [""; 0]));
         }
         for (at_ms, members) in expiring {
@@ -132,6 +157,11 @@ impl KeyWriter<'_> {
         }
         self.sender.add(key.kind, &self.map.name(&key.name), &commands, is_first)
     }
+}
+
+/// Returns the name in a library's first line, such as `#!lua name=limiter`.
+fn library_name(code: &[u8]) -> Option<&[u8]> {
+    code.split(u8::is_ascii_whitespace).find_map(|word| word.strip_prefix(b"name="))
 }
 
 /// Returns Headcount's commands that give members or fields an expiry time.

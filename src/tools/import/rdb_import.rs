@@ -85,7 +85,7 @@ struct RdbImport<'a, 'l> {
 impl RdbImport<'_, '_> {
     fn entries(&mut self) -> Result<(), ImportError> {
         let mut has_database = self.writer.select(0)?;
-        // KeyDB stores the deadlines of members after their key.
+        // KeyDB and Headcount store the deadlines of members after their key.
         let mut written = None;
         loop {
             let entry = self.reader.next_entry();
@@ -93,9 +93,14 @@ impl RdbImport<'_, '_> {
                 None => return Ok(()),
                 Some(Entry::Database(index)) => has_database = self.writer.select(index)?,
                 Some(Entry::Key(key)) => {
-                    let is_written =
-                        self.writer.map.takes(&key.name) && self.key(&key, has_database)?;
+                    let is_written = self.admits(&key, has_database) && self.write(&key)?;
                     written = is_written.then_some(key);
+                }
+                Some(Entry::Limit { key, payload }) => {
+                    written = None;
+                    if self.admits(&key, has_database) {
+                        self.writer.limit(&key, &payload)?;
+                    }
                 }
                 Some(Entry::MemberDeadline { member, deadline_ms }) => {
                     if let Some(key) = &written {
@@ -111,8 +116,11 @@ impl RdbImport<'_, '_> {
         }
     }
 
-    /// Writes a key unless it has to be skipped, and returns whether it was written.
-    fn key(&mut self, key: &Key, has_database: bool) -> Result<bool, ImportError> {
+    /// Returns whether a key is to be written, and counts it otherwise.
+    fn admits(&mut self, key: &Key, has_database: bool) -> bool {
+        if !self.writer.map.takes(&key.name) {
+            return false;
+        }
         let is_past = |deadline_ms| deadline_ms <= unix_ms().cast_signed();
         if !self.keeps_expired && key.deadline_ms.is_some_and(is_past) {
             self.summary().expired += 1;
@@ -127,11 +135,12 @@ impl RdbImport<'_, '_> {
         } else if self.records_events && holds_events(&self.writer.map.name(&key.name)) {
             self.summary().refuse(&key.name, RECORDS_EVENTS);
         } else {
-            return self.write(key);
+            return true;
         }
-        Ok(false)
+        false
     }
 
+    /// Writes a key, and returns whether it had any elements.
     fn write(&mut self, key: &Key) -> Result<bool, ImportError> {
         let mut is_whole = true;
         self.writer.begin(key);
@@ -154,7 +163,7 @@ impl RdbImport<'_, '_> {
             self.summary().refuse(&key.name, TOO_LONG);
         } else if !is_begun {
             // Redis does not allow empty collections either and drops them when it loads a file.
-            self.summary().skip(format!("empty {}", key.kind));
+            self.summary().ignore(format!("empty {}", key.kind));
         }
         Ok(is_begun)
     }

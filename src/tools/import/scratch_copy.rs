@@ -35,7 +35,9 @@ pub(crate) fn copy_all(
             }
             drop(keys);
             // Deleting a key once it has been copied keeps it from taking memory twice.
-            call(scratch, &[b"DEL", name])?;
+            if !writer.sender.is_check {
+                call(scratch, &[b"DEL", name])?;
+            }
         }
     }
     writer.sender.finish()
@@ -80,7 +82,7 @@ fn copy_key(
         }
     } else if let Ok(Some(set)) = keys.sorted(of) {
         for (member, score) in set.scores() {
-            write(Element::Scored { member, score, deadline_ms: None })?;
+            write(Element::Scored { member, score, deadline_ms: signed(set.deadline(member)) })?;
         }
     }
     if matches!(kind, Kind::String | Kind::Stream)

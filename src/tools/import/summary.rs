@@ -14,16 +14,20 @@ const NAMED: usize = 20;
 const KINDS: usize = 50;
 
 /// Counts of what the server has confirmed and of what was not imported.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct ImportSummary {
     imported: BTreeMap<Kind, ImportedCounts>,
     skipped: BTreeMap<String, u64>,
+    /// Whether something was skipped that Redis would have loaded.
+    has_lost: bool,
     /// Number of skipped keys of each type, which `skipped` includes.
     lacking: BTreeMap<Kind, u64>,
     /// Number of keys whose deadline had passed.
     pub(crate) expired: u64,
     /// Number of keys that existed on the server and were left unchanged.
     pub(crate) kept: u64,
+    /// The first key or library that the check has found on the server, as it is shown.
+    pub(crate) first_existing: Option<String>,
     refused: u64,
     refusals: Vec<String>,
     pub(crate) libraries: u64,
@@ -37,7 +41,7 @@ pub(crate) struct ImportSummary {
 }
 
 /// Commands of one name that have failed for one reason.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct ReplayFailure {
     name: String,
     reason: String,
@@ -47,7 +51,7 @@ struct ReplayFailure {
     count: u64,
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct ImportedCounts {
     keys: u64,
     members: u64,
@@ -73,7 +77,14 @@ impl ImportSummary {
         }
     }
 
+    /// Counts data that the server cannot hold.
     pub(crate) fn skip(&mut self, what: String) {
+        self.has_lost = true;
+        self.ignore(what);
+    }
+
+    /// Counts something that would not have changed the data in Redis either.
+    pub(crate) fn ignore(&mut self, what: String) {
         self.skip_many(what, 1);
     }
 
@@ -122,6 +133,7 @@ impl ImportSummary {
     pub(crate) fn add_problems(&mut self, other: ImportSummary) {
         other.skipped.into_iter().for_each(|(what, count)| self.skip_many(what, count));
         self.lacking.extend(other.lacking);
+        self.has_lost |= other.has_lost;
         self.refused += other.refused;
         self.refusals.extend(other.refusals);
         self.refusals.truncate(NAMED);
@@ -149,6 +161,12 @@ impl ImportSummary {
         (!problems.is_empty()).then(|| problems.join(", "))
     }
 
+    /// As [`ImportSummary::problems`], but data that the server cannot hold counts, too.
+    pub(crate) fn losses(&self) -> Option<String> {
+        let skipped = || "The file has data of types that the server lacks".to_owned();
+        self.problems().or_else(|| self.has_lost.then(skipped))
+    }
+
     /// Returns the text that is printed at the end of an import.
     pub(crate) fn report(&self, file_bytes: u64, took: Duration) -> String {
         let mut text = String::new();
@@ -169,7 +187,7 @@ impl ImportSummary {
         for (kind, imported) in &self.imported {
             write!(out, "{}", Row(&kind.to_string(), imported.keys))?;
             match kind {
-                Kind::String => writeln!(out)?,
+                Kind::String | Kind::Limit => writeln!(out)?,
                 _ => writeln!(out, "  {} members", grouped(imported.members))?,
             }
         }

@@ -4,6 +4,7 @@
 use headcount_node::clock::unix_ms;
 use std::fs::{self, File};
 use std::io::{self, BufWriter};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 use std::time::UNIX_EPOCH;
 
@@ -17,7 +18,10 @@ pub(crate) fn write_atomically<E>(
     io_error: fn(io::Error) -> E,
     write: impl FnOnce(BufWriter<&File>) -> Result<(), E>,
 ) -> Result<(), E> {
-    let written = File::create(temporary).map_err(io_error).and_then(|file| {
+    // The file has all keys, so other users must not read it.
+    let created =
+        File::options().write(true).create(true).truncate(true).mode(0o640).open(temporary);
+    let written = created.map_err(io_error).and_then(|file| {
         write(BufWriter::with_capacity(1 << 20, &file))?;
         file.sync_all().and_then(|()| fs::rename(temporary, path)).map_err(io_error)
     });

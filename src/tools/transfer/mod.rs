@@ -6,6 +6,7 @@
 mod absolute_expiry;
 mod atomic_file;
 mod digest;
+mod open_order;
 mod replicated_command;
 mod stream_commands;
 mod value_encoder;
@@ -19,7 +20,7 @@ pub(crate) use stream_commands::{reference_command, return_command, stream_comma
 pub(crate) use value_encoder::{
     ExpiryCommands, KeyCommand, MEMBERS_MAX, ValueChunk, ValueEncoder, push_arguments,
 };
-pub(crate) use value_reader::{read_command, value_of_reply};
+pub(crate) use value_reader::{decode_dump, read_command, value_of_reply};
 
 /// Prefix of the keys in which `headcount follow` stores its checkpoints.
 pub(crate) const CHECKPOINT_PREFIX: &str = "headcount:follow:";

@@ -5,6 +5,7 @@
 //! so a command that fails here has done something there, which the caller has to report.
 
 use super::absolute_expiry::with_absolute_deadline;
+use super::open_order;
 use crate::cli::KeyMap;
 use crate::remote::{RemoteError, call, scan_all};
 use headcount_base::key_slot;
@@ -22,6 +23,7 @@ const LACKING: &str = "its key has a type that Headcount lacks, or was never rep
 /// Runs a command as its source has, by calling `run` with each command that it translates to. A
 /// relative deadline counts from `now_ms`. Fails if the command cannot be applied. The keys that it
 /// has replaced in the source are deleted then, so that they do not keep their old values.
+/// Also fails, after running the command, if its result may differ from that in the source.
 pub(crate) fn run_replicated(
     copy: &mut LocalClient,
     args: Args<'_>,
@@ -50,6 +52,7 @@ pub(crate) fn run_replicated(
     let args = plain.as_ref().map_or(args, Args::of);
     let capped = with_storable_deadline(name, args);
     let args = capped.as_ref().map_or(args, Args::of);
+    let is_repeatable = open_order::check(copy, name, args);
     let result = match registry::named(args) {
         None => Err(UNKNOWN.to_owned()),
         Some(_) if lacks_first_key(name, args, copy) => Err(LACKING.to_owned()),
@@ -63,7 +66,7 @@ pub(crate) fn run_replicated(
             run(copy, Args::of(&words(&[b"SELECT", selected.as_bytes()])))?;
         }
     }
-    result
+    result.and(is_repeatable)
 }
 
 /// Whether a command may change a key that is copied. Any argument of an unknown command may be a

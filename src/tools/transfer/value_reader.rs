@@ -1,8 +1,9 @@
 //! Reads whole values from Headcount, Redis or Valkey by ordinary commands.
 
-use crate::remote::bulk_strings;
+use crate::remote::{RemoteError, bulk_strings};
 use headcount_client::Reply;
-use headcount_rdb::read_payload;
+use headcount_rdb::{read_payload, state_in};
+use headcount_replication::Payload;
 use headcount_store::Value;
 
 /// Returns the command that reads a key for which TYPE has returned `kind`. Of other types it only
@@ -43,6 +44,15 @@ pub(crate) fn value_of_reply(kind: &str, reply: Reply) -> Result<Value, Reply> {
         }
         (_, reply) => Err(reply),
     }
+}
+
+/// Decodes the state in Headcount's reply to DUMP, which has the expiry times of members.
+pub(crate) fn decode_dump(dump: &[u8]) -> Result<Payload, RemoteError> {
+    // A type that Redis lacks has only its state.
+    Payload::decode(state_in(dump).as_deref().unwrap_or(dump)).map_err(|_| {
+        let reason = "its values cannot be read. Use the program of the server's release";
+        RemoteError::Refused(reason.to_owned())
+    })
 }
 
 fn pairs(items: Vec<Reply>) -> impl Iterator<Item = (Vec<u8>, Vec<u8>)> {

@@ -317,25 +317,3 @@ fn there_is_one_snapshot_and_a_short_log() {
     assert_eq!(snapshots.len(), 1);
     assert!(log < 2_000, "{log} bytes of log beside {snapshots:?}");
 }
-
-/// Backup jobs for Redis copy `dump.rdb` once LASTSAVE has changed.
-#[test]
-fn snapshots_update_the_file_of_redis_if_that_is_asked_for() {
-    for flags in [&["--appendonly", "yes"][..], &RARELY] {
-        let mut durable = DurableServer::new(flags);
-        durable.start();
-        durable.ask(&["INCR", "k"]);
-        durable.ask(&["SAVE"]);
-        let file = durable.path().join("dump.rdb");
-        assert!(!file.exists(), "it is not asked for");
-        durable.ask(&["CONFIG", "SET", "export-redis-data", "yes"]);
-        durable.ask(&["RPUSH", "list", "a", "b"]);
-        assert_eq!(durable.ask(&["SAVE"]), "OK");
-        assert!(fs::read(&file).expect("a file").starts_with(b"REDIS"));
-        let mut other = DurableServer::new(&["--appendonly", "yes"]);
-        fs::copy(&file, other.path().join("dump.rdb")).expect("a copy");
-        other.start();
-        assert_eq!(other.ask(&["INCR", "k"]), "(integer) 2");
-        assert_eq!(other.ask(&["LLEN", "list"]), "(integer) 2");
-    }
-}

@@ -54,7 +54,7 @@ fn what_changes_in_headcount_reaches_redis() {
     for command in ["SET extra 1", "XADD more * a 1", "SET views 40", "SET session x"] {
         ask(&mut old, command);
     }
-    let _running = back(&redis, &headcount, "", &[]);
+    let _running = back(&redis, &headcount, "", &["--accept-loss"]);
     wait_for(&headcount, "In step");
     assert_eq!(ask(&mut old, "EXISTS extra more"), "(integer) 0");
     assert_eq!(ask(&mut old, "DEBUG DIGEST"), ask(&mut new, "DEBUG DIGEST"));
@@ -197,6 +197,18 @@ fn it_stops_if_changes_would_run_in_a_circle() {
         running.0.try_wait().expect("a state").is_some()
     });
     assert_eq!(messages(&headcount).matches("run in a circle").count(), 2);
+}
+
+#[needs("redis-server")]
+#[test]
+fn it_stops_at_members_that_would_stay_in_redis_for_ever() {
+    let (redis, headcount) = (redis(), Server::headcount(&[]));
+    ask(&mut headcount.connect(), "ZADD online 1 ann");
+    ask(&mut headcount.connect(), "EXPIREMEMBER online ann 1000");
+    assert!(!back(&redis, &headcount, "", &[]).end().success());
+    let said = messages(&headcount);
+    assert!(said.contains("'online' has members that expire"), "{said}");
+    assert_eq!(ask(&mut redis.connect(), "DBSIZE"), "(integer) 0");
 }
 
 /// Few systems have a Redis that can hold them all, so another Headcount takes its role.

@@ -76,8 +76,12 @@ fn move_in_every_way(source: &mut Source) {
 
     let cluster = if source.has_two_groups { two_groups() } else { Cluster::start(OneNode) };
     let folder = source.folder.path().display().to_string();
-    let (is_success, said) = import(&cluster.nodes[NEAR], &format!("{folder}/appendonlydir"), &[]);
+    let log = format!("{folder}/appendonlydir");
+    let (is_success, said) = import(&cluster.nodes[NEAR], &log, &[]);
     source.expect_report(is_success, &said);
+    if !is_success {
+        import(&cluster.nodes[NEAR], &log, &["--accept-loss"]);
+    }
     source.expect_data_in(&cluster.nodes.iter().collect::<Vec<_>>(), "import");
 
     // Where the import reports a write, the start is refused, which `unapplied` tests.

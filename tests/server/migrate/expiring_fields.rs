@@ -108,3 +108,26 @@ fn a_second_full_copy_keeps_the_expiry_time_of_a_field_with_a_new_value() {
     assert!(messages(&headcount).contains("all its data again"), "{}", messages(&headcount));
     assert_eq!(ask(&mut new, "HPEXPIRETIME hash FIELDS 1 f"), "1) (integer) 4000000000123");
 }
+
+/// While `follow` is stopped, it cannot tell whether an increment was made before the expiry time.
+#[needs("redis-server")]
+#[test]
+fn a_late_count_does_not_bring_back_what_only_headcount_has_let_expire() {
+    let (redis, headcount) = (redis(), Server::headcount(&[]));
+    let (mut old, mut new) = (redis.connect(), headcount.connect());
+    let count = |old: &mut _, by| {
+        ask(old, &format!("HINCRBY hash f {by}"));
+        ask(old, &format!("ZINCRBY sorted {by} m"));
+    };
+    count(&mut old, 30);
+    let following = follow(&redis, &headcount);
+    eventually("it is in step", || messages(&headcount).contains("In step"));
+    stop(following);
+    ask(&mut new, "HPEXPIRE hash 100 FIELDS 1 f");
+    ask(&mut new, "EXPIREMEMBER sorted m 100 MS");
+    eventually("they expire", || ask(&mut new, "EXISTS hash sorted") == "(integer) 0");
+    count(&mut old, 2);
+    let _following = follow(&redis, &headcount);
+    eventually("they are back", || ask(&mut new, "EXISTS hash sorted") == "(integer) 2");
+    assert_eq!([ask(&mut new, "HGET hash f"), ask(&mut new, "ZSCORE sorted m")], ["\"2\""; 2]);
+}

@@ -1,5 +1,6 @@
 //! `headcount export`, whose file redis-server loads.
 
+use super::unapplied::import;
 use super::{ask, redis};
 use crate::support::{Server, program};
 use headcount_needs::needs;
@@ -9,13 +10,16 @@ use std::process::Command;
 
 /// Exports to the file, and returns the messages.
 fn export(headcount: &Server, file: &Path, options: &[&str]) -> String {
+    try_export(headcount, file, options).expect("an export")
+}
+
+fn try_export(headcount: &Server, file: &Path, options: &[&str]) -> Result<String, String> {
     let mut command = Command::new(program());
     command.args(["export", "--port", &headcount.port.to_string()]).args(options);
     let output = command.stdout(File::create(file).expect("a file")).output();
     let output = output.expect("the program");
     let messages = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert!(output.status.success(), "{messages}");
-    messages
+    if output.status.success() { Ok(messages) } else { Err(messages) }
 }
 
 #[needs("redis-server")]
@@ -89,17 +93,35 @@ fn deadlines_of_fields_are_exported_if_they_are_wanted() {
         ask(&mut client, command);
     }
     let file = headcount.path("exported.rdb");
-    let said = export(&headcount, &file, &[]);
-    assert!(said.contains("stay for ever in Redis: 4"), "{said}");
-    let said = export(&headcount, &file, &["--field-deadlines"]);
+    let said = try_export(&headcount, &file, &[]).expect_err("a refusal");
+    assert!(said.contains("in Redis: 2") && said.contains("--field-deadlines: 2"), "{said}");
+    let said = export(&headcount, &file, &["--field-deadlines", "--accept-loss"]);
     assert!(said.starts_with("Exported 2 keys, for Redis 7.4 and later\n"), "{said}");
     assert!(said.contains("stay for ever in Redis: 2"), "{said}");
     let other = Server::headcount(&[]);
-    let port = other.port.to_string();
-    let mut import = Command::new(program());
-    let imported = import.arg("import").arg(&file).args(["--port", &port]).output();
-    assert!(imported.expect("the program").status.success());
+    assert!(import(&other, &file.to_string_lossy(), &[]).0);
     let times = ask(&mut other.connect(), "HPEXPIRETIME hash FIELDS 3 a b c");
     let expected = "1) (integer) 4000000000123\n2) (integer) 4000000000000\n3) (integer) -1";
     assert_eq!(times, expected);
+    let question = "SPEXPIRETIME online MEMBERS 2 ann bob";
+    assert_eq!(ask(&mut other.connect(), question), ask(&mut client, question));
+}
+
+#[needs("redis-server")]
+#[test]
+fn what_redis_would_lose_is_exported_only_on_request() {
+    let (old, headcount) = (redis(), Server::headcount(&[]));
+    let (mut client, file) = (headcount.connect(), old.path("dump.rdb"));
+    for (write, loss) in [("SADDEX key 1000 ann", "Members"), ("LIMIT key 5 3600", "Limits")] {
+        for command in ["FLUSHALL", "SET other 1", write] {
+            ask(&mut client, command);
+        }
+        let said = try_export(&headcount, &file, &["--field-deadlines"]).expect_err("a refusal");
+        assert!(said.starts_with(loss), "{said}");
+        let (is_imported, said) = import(&headcount, &file.to_string_lossy(), &["--replace"]);
+        assert!(!is_imported && said.contains("the file ends"), "{said}");
+        assert!(export(&headcount, &file, &["--accept-loss"]).contains(loss));
+        assert_eq!(ask(&mut old.connect(), "DEBUG RELOAD NOSAVE"), "OK");
+        assert_eq!(ask(&mut old.connect(), "PTTL other"), "(integer) -1");
+    }
 }

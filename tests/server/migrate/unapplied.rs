@@ -45,7 +45,9 @@ fn an_import_names_such_writes_and_leaves_no_old_values() {
     let server = Server::headcount(&[]);
     let file = write_log(&server, LOG) + "/appendonly.aof";
     assert!(import(&server, &file, &["--pattern", "kept"]).0);
-    let (is_success, said) = import(&server, &file, &[]);
+    assert!(!import(&server, &file, &["--replace"]).0);
+    assert_eq!(ask(&mut server.connect(), "DBSIZE"), "(integer) 1", "nothing was written");
+    let (is_success, said) = import(&server, &file, &["--replace", "--accept-loss"]);
     assert!(!is_success, "{said}");
     for part in [
         "'arset' 'array': unknown command (and 1 more)",
@@ -59,6 +61,24 @@ fn an_import_names_such_writes_and_leaves_no_old_values() {
     assert_eq!(values, "1) (nil)\n2) (nil)\n3) \"3\"\n4) \"5\"\n5) (nil)");
     ask(&mut client, "SELECT 1");
     assert_eq!(ask(&mut client, "DBSIZE"), "(integer) 0");
+}
+
+#[test]
+fn a_write_that_may_have_had_another_result_in_redis_is_not_imported() {
+    const FILL: &str = "ZADD mixed 2 a 1 b\nZADD equal 0 a 0 b\nGEOADD map 1 1 a 1 1 b 2 2 c\n";
+    for (write, is_certain) in [
+        ("ZREMRANGEBYLEX mixed [a [a", false),
+        ("ZRANGESTORE to mixed [a [a BYLEX", false),
+        ("GEOSEARCHSTORE to map FROMLONLAT 0 0 BYRADIUS 900 km COUNT 1 STOREDIST", false),
+        ("GEORADIUSBYMEMBER map c 900 km STORE to COUNT 2", false),
+        ("ZREMRANGEBYLEX equal [a [a\nGEORADIUS map 0 0 900 km COUNT 2 STORE to", true),
+    ] {
+        let server = Server::headcount(&[]);
+        let file = write_log(&server, &format!("{FILL}{write}")) + "/appendonly.aof";
+        let (is_success, said) = import(&server, &file, &[]);
+        assert_eq!(is_success, is_certain, "{write}: {said}");
+        assert_eq!(said.contains("may have chosen other members"), !is_certain, "{write}: {said}");
+    }
 }
 
 #[test]
@@ -100,6 +120,12 @@ fn follow_counts_them_across_restarts_and_in_its_exit_code() {
         eventually("it is in step", || is_in_step(times + 1));
     }
     assert!(following.stop().success(), "{}", messages(&headcount));
+    // Counts that cannot be read are not taken for none.
+    let mut spools = fs::read_dir(headcount.path("state/headcount/follow")).expect("a folder");
+    let counts = spools.next().expect("a spool").expect("an entry").path().join("left-out");
+    fs::remove_file(&counts).and_then(|()| fs::create_dir(&counts)).expect("an obstacle");
+    assert_eq!(end(follow(&redis, &headcount)).code(), Some(1));
+    assert!(messages(&headcount).contains("left-out: Is a directory"));
 }
 
 #[needs("redis-server")]
@@ -113,6 +139,28 @@ fn follow_counts_what_headcount_refuses() {
     ask(&mut new, "SADD bits own");
     ask(&mut old, "SETBIT bits 1 1");
     eventually("it is reported", || messages(&headcount).contains("Left out: SETBIT: WRONGTYPE"));
+    assert_eq!(following.stop().code(), Some(1));
+}
+
+#[needs("redis-server")]
+#[test]
+fn follow_counts_a_deletion_of_bits_that_both_sides_have_written() {
+    let redis = redis();
+    let headcount = Server::headcount(&[]);
+    let (mut old, mut new) = (redis.connect(), headcount.connect());
+    for command in ["SETBIT bits 1 1", "PFADD visitors ann", "PFADD other eve"] {
+        ask(&mut old, command);
+    }
+    let mut following = follow(&redis, &headcount);
+    eventually("it is in step", || messages(&headcount).contains("In step"));
+    ask(&mut new, "SETBIT bits 2 1");
+    ask(&mut new, "PFADD visitors bob");
+    ask(&mut old, "DEL bits");
+    ask(&mut old, "RENAME other visitors");
+    for change in ["DEL", "AMEND"] {
+        let message = format!("Left out: {change}: ERR clients of both servers");
+        eventually(&message, || messages(&headcount).contains(&message));
+    }
     assert_eq!(following.stop().code(), Some(1));
 }
 

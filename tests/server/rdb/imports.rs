@@ -95,7 +95,7 @@ fn what_is_of_every_encoding_arrives() {
     let server = Server::headcount(&[]);
     // Importing a file twice has the same result as importing it once.
     for _ in 0..2 {
-        let summary = imported(&original.file, &server, "");
+        let summary = imported(&original.file, &server, "--replace");
         let compared = holds(&server, &read, |_| true);
         let strings = told(&summary, "string").expect("strings");
         let kinds = ["set", "hash", "sorted set", "list", "stream", "function library"];
@@ -113,7 +113,8 @@ fn hashes_and_sorted_sets_arrive_where_they_can() {
     let original = Original::with_every_encoding(&[]);
     let other = Server::redis(&[]);
     let read = contents(&fs::read(&original.file).expect("a file")).expect("a good file");
-    imported(&original.file, &other, "");
+    // Only Headcount has a command for pending entries that were deleted.
+    imported(&original.file, &other, "--accept-loss");
     assert_eq!(holds(&other, &read, |_| true), read.keys.len());
 }
 
@@ -137,6 +138,12 @@ fn what_the_server_has_is_replaced_or_kept() {
     run(&mut client, &["SET", "set", "a text"]);
     run(&mut client, &["SADD", "other", "x", "c"]);
     run(&mut client, &["EXPIRE", "other", "100"]);
+    let refused = import(&file, &server, "--accept-loss");
+    assert!(
+        !refused.status.success() && stderr(&refused).contains("such as 'text'"),
+        "{refused:?}"
+    );
+    assert_eq!(run(&mut client, &["DBSIZE"]), Reply::Integer(3));
     let kept = imported(&file, &server, "--keep-existing");
     assert_eq!(told(&kept, "keys"), Some(3), "{kept}");
     assert_eq!((told(&kept, "string"), told(&kept, "set")), (Some(1), Some(1)), "{kept}");
@@ -147,7 +154,7 @@ fn what_the_server_has_is_replaced_or_kept() {
         assert_eq!(run(&mut client, &["PEXPIRETIME", key]), Reply::Integer(LATE_MS));
     }
 
-    let replaced = imported(&file, &server, "");
+    let replaced = imported(&file, &server, "--replace");
     assert_eq!((told(&replaced, "string"), told(&replaced, "set")), (Some(2), Some(3)));
     assert_eq!(show(&mut client, &["GET", "text"]), "\"new\"");
     assert_eq!(members(&mut client, "set"), ["a", "b"]);
@@ -188,7 +195,7 @@ fn deadlines_come_early() {
         (10_000..12_000).flat_map(|it: u32| text(it.to_string().as_bytes())).collect();
     let large = (2, [text(b"large"), length(2_000), members].concat());
     let file = file_at(&server, &[deadline(LATE_MS), large, deadline(LATE_MS), string("s", "v")]);
-    imported(&file, &server, "");
+    imported(&file, &server, "--replace");
     let mut seen = Vec::new();
     while seen.last().is_none_or(|line: &String| !line.contains("\"SET\"")) {
         let Reply::Simple(line) = monitor.receive().expect("a line") else { panic!("no line") };
@@ -231,7 +238,7 @@ fn databases_are_mapped_and_missing_ones_told() {
     let output = import(&file, &server, "--db-map 0:3");
     assert!(!output.status.success());
     assert!(stdout(&output).contains("'in 9': the server has no such database\n"));
-    assert_eq!(stderr(&output), "1 key not imported; see above\n");
+    assert!(stderr(&output).starts_with("1 key not imported; see above\nNothing was imported"));
     imported(&file, &server, "--db-map 0:3 --db-map 9:0");
     let mut client = server.connect();
     for (database, key) in [("3", "in 0"), ("2", "in 2"), ("0", "in 9")] {
@@ -242,7 +249,7 @@ fn databases_are_mapped_and_missing_ones_told() {
 }
 
 #[test]
-fn a_damaged_file_is_imported_up_to_the_damage() {
+fn a_damaged_file_is_imported_only_on_request_and_up_to_the_damage() {
     let server = Server::headcount(&[]);
     let mut client = server.connect();
     let entries: Vec<_> = (0..2_000).map(|it| string(&format!("key:{it:04}"), "v")).collect();
@@ -250,21 +257,26 @@ fn a_damaged_file_is_imported_up_to_the_damage() {
     let whole = fs::read(&file).expect("the file");
     // Each entry has one byte for the type, nine for the name and two for the value.
     let cut = 9 + 1_500 * 12 + 5;
-    fs::write(&file, &whole[..cut]).expect("a shorter file");
-    let output = import(&file, &server, "");
+    let mut wrong = whole.clone();
+    *wrong.last_mut().expect("a checksum") ^= 1;
+    for damaged in [&wrong[..], &whole[..cut]] {
+        fs::write(&file, damaged).expect("a damaged file");
+        let output = import(&file, &server, "");
+        assert!(!output.status.success() && stderr(&output).contains("Nothing was imported"));
+        assert_eq!(run(&mut client, &["DBSIZE"]), Reply::Integer(0));
+    }
+    let output = import(&file, &server, "--accept-loss");
     let name = file.display();
     let expected = format!(
         "{name}, byte {cut}: the file ends in the middle of an entry\n1,500 keys had been imported before that. \
-         Importing again does no harm.\n"
+         With --replace, importing again does no harm.\n"
     );
     assert_eq!((output.status.code(), stderr(&output)), (Some(1), expected));
     assert_eq!(told(&stdout(&output), "string"), Some(1_500));
     assert_eq!(run(&mut client, &["DBSIZE"]), Reply::Integer(1_500));
 
-    let mut wrong = whole;
-    *wrong.last_mut().expect("a checksum") ^= 1;
     fs::write(&file, &wrong).expect("a wrong file");
-    let output = import(&file, &server, "");
+    let output = import(&file, &server, "--accept-loss --replace");
     assert!(!output.status.success() && stderr(&output).contains(": the checksum in the file is "));
     assert_eq!(run(&mut client, &["DBSIZE"]), Reply::Integer(2_000));
 }
@@ -277,7 +289,7 @@ fn the_key_that_is_damaged_is_named() {
     let at = bytes.len() - 2;
     bytes[at] = 0xc4;
     let file = file_at(&server, &[string("whole", "v"), (opcode, bytes)]);
-    let output = import(&file, &server, "");
+    let output = import(&file, &server, "--accept-loss");
     assert!(!output.status.success());
     assert!(stdout(&output).ends_with("  'half': the file is damaged within it\n"));
     assert!(
@@ -297,7 +309,7 @@ fn what_is_too_long_for_the_server_is_left_out() {
         (2, [text(b"nothing"), length(0)].concat()),
         string("just", &just),
     ];
-    let output = import(&file_at(&server, &entries), &server, "");
+    let output = import(&file_at(&server, &entries), &server, "--accept-loss");
     assert!(!output.status.success());
     let summary = stdout(&output);
     assert_eq!((told(&summary, "string"), told(&summary, "set")), (Some(1), Some(1)), "{summary}");
@@ -306,6 +318,32 @@ fn what_is_too_long_for_the_server_is_left_out() {
     let mut client = server.connect();
     assert_eq!(members(&mut client, "set"), ["a", &just]);
     assert_eq!(run(&mut client, &["DBSIZE"]), Reply::Integer(2));
+}
+
+#[test]
+fn types_that_the_server_lacks_are_skipped_only_on_request() {
+    let (server, file) = (Server::headcount(&[]), fixtures::path("redis-8.8-module.rdb"));
+    let output = import(&file, &server, "");
+    assert!(!output.status.success() && stdout(&output).contains("module type"), "{output:?}");
+    assert_eq!(run(&mut server.connect(), &["DBSIZE"]), Reply::Integer(0));
+    assert!(imported(&file, &server, "--accept-loss").contains("module type"));
+}
+
+#[test]
+fn a_library_or_a_key_of_the_same_file_is_not_overwritten() {
+    let server = Server::headcount(&[]);
+    let code =
+        |n| format!("#!lua name=lib\nredis.register_function('f', function() return {n} end)");
+    let mut client = server.connect();
+    run(&mut client, &["FUNCTION", "LOAD", &code(1)]);
+    let file = file_at(&server, &[(245, text(code(2).as_bytes())), string("a", "0")]);
+    let output = import(&file, &server, "");
+    assert!(!output.status.success() && stderr(&output).contains("library 'lib'"), "{output:?}");
+    assert_eq!(run(&mut client, &["DBSIZE"]), Reply::Integer(0));
+    let file = file_at(&server, &[string("a", "0"), (254, length(1)), string("a", "1")]);
+    let output = import(&file, &server, "--db-map 1:0");
+    assert!(!output.status.success() && stderr(&output).contains("1 key existed"), "{output:?}");
+    assert_eq!(show(&mut client, &["GET", "a"]), "\"0\"");
 }
 
 #[test]
@@ -352,6 +390,7 @@ fn a_password_comes_by_flag_or_environment() {
     assert_eq!(told(&summary, "hash with field TTLs"), Some(2), "{summary}");
     let output = Command::new(program())
         .args(["import", file.to_str().expect("a path"), "--port", &server.port.to_string()])
+        .arg("--replace")
         .env("REDISCLI_AUTH", "secret")
         .output()
         .expect("the program to run");

@@ -117,7 +117,7 @@ fn a_folder_with_a_base_and_what_came_after_it() {
         let server = Server::headcount(&[]);
         // Importing the log twice has the same result as importing it once.
         for _ in 0..2 {
-            let summary = imported(&folder(&original), &server, "");
+            let summary = imported(&folder(&original), &server, "--replace");
             assert_eq!(told(&summary, "stream"), Some(1), "{summary}");
             assert_eq!(told(&summary, "string"), Some(4), "{summary}");
         }
@@ -144,8 +144,11 @@ fn one_file_that_begins_with_an_rdb_file() {
 fn one_file_of_redis_6() {
     let server = Server::headcount(&[]);
     run(&mut server.connect(), &["SET", "a", "100"]);
+    let file = fixtures::path("redis-6-appendonly.aof");
+    assert!(stderr(&import(&file, &server, "")).contains("such as 'a'"));
+    assert_eq!(show(&mut server.connect(), &["MGET", "a", "views"]), "1) \"100\"\n2) (nil)");
     for _ in 0..2 {
-        let summary = imported(&fixtures::path("redis-6-appendonly.aof"), &server, "");
+        let summary = imported(&file, &server, "--replace");
         assert_eq!(told(&summary, "string"), Some(2), "{summary}");
         let mut client = server.connect();
         assert_eq!(show(&mut client, &["MGET", "a", "views"]), "1) \"2\"\n2) \"1\"");
@@ -162,7 +165,7 @@ fn what_is_incomplete_at_the_end_is_left_out_and_told() {
     let open = b"*1\r\n$5\r\nMULTI\r\n*2\r\n$4\r\nINCR\r\n$1\r\na\r\n";
     for (end, bytes) in [(&whole[..20], 20), (&open[..], open.len()), (&open[..30], 30)] {
         fs::write(&file, [&whole[..], end].concat()).expect("a file");
-        let summary = imported(&file, &server, "");
+        let summary = imported(&file, &server, "--replace");
         assert_eq!(told(&summary, "bytes"), Some(bytes), "{summary}");
         assert_eq!(show(&mut server.connect(), &["GET", "a"]), "\"1\"");
     }
@@ -179,7 +182,7 @@ fn what_is_incomplete_at_the_end_is_left_out_and_told() {
 }
 
 #[test]
-fn damage_is_told_with_its_place_and_what_precedes_it_arrives() {
+fn damage_is_told_with_its_place_and_what_precedes_it_arrives_only_on_request() {
     let server = Server::headcount(&[]);
     let file = server.path("appendonly.aof");
     let set = b"*3\r\n$3\r\nSET\r\n$1\r\na\r\n$1\r\n1\r\n";
@@ -187,6 +190,9 @@ fn damage_is_told_with_its_place_and_what_precedes_it_arrives() {
     let output = import(&file, &server, "");
     assert!(!output.status.success());
     assert!(stderr(&output).contains("byte 27: a command is malformed"), "{output:?}");
+    assert_eq!(show(&mut server.connect(), &["GET", "a"]), "(nil)");
+    let output = import(&file, &server, "--accept-loss");
+    assert!(!output.status.success());
     assert!(stderr(&output).contains("1 key had been imported before that"), "{output:?}");
     assert_eq!(show(&mut server.connect(), &["GET", "a"]), "\"1\"");
 }

@@ -66,7 +66,9 @@ fn snapshots(node: &Node, report: &mut InfoReport) {
     let begun = last.and_then(|last| last.begun);
     let changes = node.changes().saturating_sub(last.map_or(0, |last| last.changes));
     report.field("rdb_changes_since_last_save", changes);
-    report.field("rdb_bgsave_in_progress", begun.is_some());
+    // A backup job that asks right after BGSAVE must not take the snapshot for finished.
+    let is_requested = last.is_some_and(|last| last.is_requested);
+    report.field("rdb_bgsave_in_progress", begun.is_some() || is_requested);
     report.field("rdb_last_save_time", last.map_or(node.started_ms.seconds(), |last| last.saved_s));
     let has_failed = last.is_some_and(|last| last.has_last_failed());
     report.field("rdb_last_bgsave_status", InfoValue::flag(!has_failed, OK_OR_ERR));

@@ -42,7 +42,7 @@ impl<'o> ServerPair<'o> {
         }
         // Reading all keys must not change which ones are evicted.
         ask(&mut headcount, &[b"CLIENT", b"NO-TOUCH", b"ON"])?;
-        let mut redis = RedisWriter::connect(&options.source, left_out)?;
+        let mut redis = RedisWriter::connect(options, left_out)?;
         let slots = own_slots(&mut redis.client, &options.source.target)?;
         let redis_databases = databases(&mut redis.client)?.into_iter().collect();
         Ok(ServerPair { headcount, redis, map: &options.map, redis_databases, slots })
@@ -50,16 +50,7 @@ impl<'o> ServerPair<'o> {
 
     /// Reports what cannot be copied to Redis.
     pub(crate) fn report_limits(&mut self) -> Result<(), FollowError> {
-        let lacks = match (self.redis.expiry.hashes, self.redis.expiry.sets) {
-            (true, true) => "members of sorted sets",
-            (true, false) => "members of sets and sorted sets",
-            (false, _) => "fields of hashes and members of sets and sorted sets",
-        };
         let redis = &self.redis.target;
-        eprintln!(
-            "{redis} cannot expire {lacks}. This program removes them there when they expire in Headcount; once it has \
-             ended, they stay for ever"
-        );
         let prefix = config_value(&mut self.headcount, "linearizable-prefix")?;
         if let Some(prefix) = prefix.filter(|prefix| !prefix.is_empty()) {
             let prefix = shown(&prefix);
@@ -106,7 +97,7 @@ impl<'o> ServerPair<'o> {
         let names = page.names.iter().map(Vec::as_slice);
         let Some((own, theirs)) = self.select(page.db, names)? else { return Ok(()) };
         let redis = &mut self.redis;
-        read_keys(&mut self.headcount, &own, redis.expiry, |first, found| {
+        read_keys(&mut self.headcount, &own, |first, found| {
             redis.flush()?;
             let names = theirs.get(first..first + found.len()).unwrap_or_default();
             let there = digests(&mut redis.client, names)?;

@@ -1,8 +1,7 @@
 //! Reads whole keys of Headcount, with their deadlines, to write them to Redis.
 
-use super::redis_writer::MemberExpiry;
 use crate::remote::{CommandBatch, CommandRunner, RemoteError, is_lasting, unexpected};
-use crate::transfer::{MEMBERS_MAX, read_command, value_of_reply};
+use crate::transfer::{decode_dump, read_command, value_of_reply};
 use headcount_client::Reply;
 use headcount_node::clock::unix_ms;
 use headcount_store::Value;
@@ -25,7 +24,6 @@ pub(crate) enum KeyRead {
     Missing,
     /// The key has changed between two commands, so Headcount will report it again.
     Changing,
-    /// Members have their deadlines only if Redis can expire them.
     Found(KeyHeader, Value),
 }
 
@@ -34,7 +32,6 @@ pub(crate) enum KeyRead {
 pub(crate) fn read_keys<E: From<RemoteError>>(
     runner: &mut dyn CommandRunner,
     names: &[Vec<u8>],
-    expiry: MemberExpiry,
     mut take: impl FnMut(usize, Vec<KeyRead>) -> Result<(), E>,
 ) -> Result<(), E> {
     let headers = read_headers(runner, names)?;
@@ -42,9 +39,7 @@ pub(crate) fn read_keys<E: From<RemoteError>>(
     for (at, header) in headers.iter().enumerate() {
         bytes += header.bytes;
         if bytes >= PIECE_BYTES || at + 1 == headers.len() {
-            let mut keys = read_values(runner, &names[first..=at], &headers[first..=at])?;
-            read_member_deadlines(runner, &names[first..=at], &mut keys, expiry)?;
-            take(first, keys)?;
+            take(first, read_values(runner, &names[first..=at], &headers[first..=at])?)?;
             (first, bytes) = (at + 1, 0);
         }
     }
@@ -80,47 +75,29 @@ fn read_values(
     names: &[Vec<u8>],
     headers: &[KeyHeader],
 ) -> Result<Vec<KeyRead>, RemoteError> {
-    let commands = headers.iter().zip(names).map(|(header, name)| read_command(&header.kind, name));
-    let key = |(header, reply): (&KeyHeader, Reply)| match value_of_reply(&header.kind, reply) {
-        Err(Reply::Error(text)) if is_lasting(&text) => Err(unexpected(&Reply::Error(text))),
-        // Redis has no limits.
-        _ if ["none", "limit"].contains(&&*header.kind) => Ok(KeyRead::Missing),
-        Ok(value) if value.rdb_elements().next().is_some() => {
-            Ok(KeyRead::Found(header.clone(), value))
-        }
-        _ => Ok(KeyRead::Changing),
-    };
-    headers.iter().zip(CommandBatch::from_iter(commands).run(runner)?).map(key).collect()
-}
-
-fn read_member_deadlines(
-    runner: &mut dyn CommandRunner,
-    names: &[Vec<u8>],
-    keys: &mut [KeyRead],
-    expiry: MemberExpiry,
-) -> Result<(), RemoteError> {
-    let (mut questions, mut members_of_keys) = (CommandBatch::default(), Vec::new());
-    for (name, key) in names.iter().zip(keys) {
-        let KeyRead::Found(_, value) = key else { continue };
-        let Some(commands) = expiry.commands_for(value) else { continue };
-        let members: Vec<(&Vec<u8>, &mut Option<u64>)> = match value {
-            Value::Set(members) => members.iter_mut().map(|(name, at)| (&*name, at)).collect(),
-            Value::Hash(fields) => fields.iter_mut().map(|(name, _, at)| (&*name, at)).collect(),
-            _ => continue,
-        };
-        for chunk in members.chunks(MEMBERS_MAX) {
-            questions.push((), &commands.get(chunk.iter().map(|(it, _)| it.to_vec())).words(name));
-        }
-        members_of_keys.push(members);
-    }
-    let chunks = members_of_keys.iter_mut().flat_map(|members| members.chunks_mut(MEMBERS_MAX));
-    for (chunk, reply) in chunks.zip(questions.run(runner)?) {
-        let Reply::Array(times) = reply else { continue };
-        for ((_, deadline), time) in chunk.iter_mut().zip(times) {
-            if let Reply::Integer(at_ms) = time {
-                **deadline = u64::try_from(at_ms).ok();
+    // Only DUMP has the deadlines of members.
+    let is_dumped = |header: &KeyHeader| ["set", "hash", "zset"].contains(&&*header.kind);
+    let commands = headers.iter().zip(names).map(|(header, name)| match is_dumped(header) {
+        true => vec![b"DUMP", &name[..]],
+        false => read_command(&header.kind, name),
+    });
+    let replies = CommandBatch::from_iter(commands).run(runner)?;
+    let key = |((header, name), reply): ((&KeyHeader, &Vec<u8>), Reply)| {
+        let value = match reply {
+            // The type of the key does not matter to DUMP, so no change explains its error.
+            Reply::Error(ref text) if is_lasting(text) || is_dumped(header) => {
+                return Err(unexpected(&reply));
             }
-        }
-    }
-    Ok(())
+            // Redis has no limits.
+            _ if ["none", "limit"].contains(&&*header.kind) => return Ok(KeyRead::Missing),
+            Reply::Bulk(dump) if is_dumped(header) => {
+                let payload = decode_dump(&dump)?;
+                Value::of_state(name, payload.state, payload.read_ms.get())
+            }
+            reply => value_of_reply(&header.kind, reply).ok(),
+        };
+        let value = value.filter(|value| value.rdb_elements().next().is_some());
+        Ok(value.map_or(KeyRead::Changing, |value| KeyRead::Found(header.clone(), value)))
+    };
+    headers.iter().zip(names).zip(replies).map(key).collect()
 }

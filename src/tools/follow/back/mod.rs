@@ -202,7 +202,7 @@ impl<'o> BackSession<'o> {
         };
         let (servers, queue) = (&mut self.servers, &self.tracker.queue);
         let (redis, mut missing) = (&mut servers.redis, Vec::new());
-        read_keys(&mut servers.headcount, &own, redis.expiry, |first, found| {
+        read_keys(&mut servers.headcount, &own, |first, found| {
             let names = own.iter().zip(&theirs).skip(first);
             for ((own, name), found) in names.zip(found) {
                 match found {

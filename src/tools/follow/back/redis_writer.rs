@@ -3,7 +3,7 @@
 //! RESTORE replaces a key at once. Where it is refused, a transaction deletes the key and creates
 //! it again.
 
-use crate::cli::{Login, ServerAddress};
+use crate::cli::{MigrateOptions, ServerAddress};
 use crate::follow::error::FollowError;
 use crate::follow::left_out::LeftOut;
 use crate::remote::{self, CommandBatch, ask_each, is_lasting, longest_argument};
@@ -19,14 +19,14 @@ const REQUEST_BYTES: usize = 4 << 20;
 
 /// Which members the server can expire.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct MemberExpiry {
-    pub(crate) hashes: bool,
-    pub(crate) sets: bool,
+struct MemberExpiry {
+    hashes: bool,
+    sets: bool,
 }
 
 impl MemberExpiry {
     /// Returns the commands for the members of a value, or `None` if the server cannot expire them.
-    pub(crate) fn commands_for(self, value: &Value) -> Option<ExpiryCommands> {
+    fn commands_for(self, value: &Value) -> Option<ExpiryCommands> {
         match value {
             Value::Hash(_) => self.hashes.then_some(ExpiryCommands::HASH),
             Value::Set(_) => self.sets.then_some(ExpiryCommands::SET),
@@ -37,7 +37,9 @@ impl MemberExpiry {
 
 pub(crate) struct RedisWriter {
     pub(crate) client: Client,
-    pub(crate) expiry: MemberExpiry,
+    expiry: MemberExpiry,
+    /// Whether members are written without their deadlines if the server cannot expire them.
+    accepts_loss: bool,
     pub(crate) target: ServerAddress,
     /// Whether the server accepts RESTORE.
     restores: bool,
@@ -53,7 +55,11 @@ pub(crate) struct RedisWriter {
 }
 
 impl RedisWriter {
-    pub(crate) fn connect(login: &Login, left_out: LeftOut) -> Result<RedisWriter, FollowError> {
+    pub(crate) fn connect(
+        options: &MigrateOptions,
+        left_out: LeftOut,
+    ) -> Result<RedisWriter, FollowError> {
+        let login = &options.source;
         let mut client = remote::connect_redis(login)?;
         let mut knows = |commands: ExpiryCommands| {
             let probe = commands.get([b"a".to_vec()].into_iter());
@@ -66,6 +72,7 @@ impl RedisWriter {
                 sets: knows(ExpiryCommands::SET)?,
             },
             target: login.target.clone(),
+            accepts_loss: options.accept_loss,
             restores: true,
             argument_bytes_max: longest_argument(&mut client)?,
             client,
@@ -85,6 +92,13 @@ impl RedisWriter {
     ) -> Result<usize, FollowError> {
         let before = self.batch.bytes().len();
         let Some(kind) = value.rdb_kind() else { return Ok(0) };
+        let expiry_commands = self.expiry.commands_for(value);
+        let is_lossy = expiry_commands.is_none()
+            && value.rdb_elements().any(|member| member.deadline_ms().is_some());
+        if is_lossy && !self.accepts_loss {
+            let (server, key) = (self.target.clone(), remote::shown(name));
+            return Err(FollowError::MemberDeadlines { server, key });
+        }
         let mut push = |words: &[&[u8]]| self.batch.push(name.to_vec(), words);
         let deadline = expires_at_ms.unwrap_or_default().to_string();
         let payload = self.restores.then(|| write_payload(kind, value.rdb_elements(), None));
@@ -102,7 +116,7 @@ impl RedisWriter {
             }
             push(&[b"EXEC"]);
         }
-        if let Some(commands) = self.expiry.commands_for(value) {
+        if let Some(commands) = expiry_commands {
             let mut expiring = BTreeMap::<i64, Vec<Vec<u8>>>::new();
             for (member, at_ms) in
                 value.rdb_elements().filter_map(|it| Some((it, it.deadline_ms()?)))

@@ -242,6 +242,21 @@ impl ChangedKey<'_, '_> {
         writes.chunks(self.of, "hdel", &names);
     }
 
+    /// Adds the increment of a field or member, whose value was `before`.
+    fn count_member(&self, name: &[u8], before: Option<&[u8]>, writes: &mut ExternalWrites<'_>) {
+        let Some(after) = member_value(&self.keys, self.key, name) else { return };
+        let state = member(&self.keys, self.key, Some(self.kind), name);
+        let expires = state.is_some_and(|(_, at_ms)| at_ms.is_some());
+        if self.kind == Kind::SortedSet {
+            let words = [name, before.unwrap_or(b"0"), &after];
+            return writes.count(self.of, "zincrby", &words, expires);
+        }
+        match increment_of(before, &after) {
+            Some(by) => writes.count(self.of, "hincrby", &[name, &by], expires),
+            None => writes.change(self.of, "hset", &[name, &after]),
+        }
+    }
+
     /// Adds what the command has changed in the value.
     fn record(
         &mut self,
@@ -273,11 +288,7 @@ impl ChangedKey<'_, '_> {
                 members(&self.keys, self.key, self.of, &names, is_written, writes);
             }
             Footprint::CountMember(at) => {
-                let name = &request.args[*at];
-                if let Some(after) = member_value(&self.keys, self.key, name) {
-                    let counted = before.counted.as_deref();
-                    count_member(self.kind, self.of, name, counted, &after, writes);
-                }
+                self.count_member(&request.args[*at], before.counted.as_deref(), writes);
             }
             Footprint::ListEnds => {
                 if let Ok(Some(list)) = self.keys.list(self.key) {
@@ -326,23 +337,6 @@ fn member_value(keys: &Keys<'_>, key: KeyRef<'_>, name: &[u8]) -> Option<Vec<u8>
             keys.sorted(key).ok()??.score(name).map(|score| score.to_string().into())
         }
         _ => None,
-    }
-}
-
-fn count_member(
-    kind: Kind,
-    key: SourceKey<'_>,
-    name: &[u8],
-    before: Option<&[u8]>,
-    after: &[u8],
-    writes: &mut ExternalWrites<'_>,
-) {
-    if kind == Kind::SortedSet {
-        return writes.change(key, "zincrby", &[name, before.unwrap_or(b"0"), after]);
-    }
-    match increment_of(before, after) {
-        Some(by) => writes.change(key, "hincrby", &[name, &by]),
-        None => writes.change(key, "hset", &[name, after]),
     }
 }
 

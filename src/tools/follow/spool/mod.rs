@@ -12,6 +12,7 @@ use super::checkpoint::ReplicationOffset;
 use super::error::FollowError;
 use crate::cli::MigrateOptions;
 use headcount_disk::DirectoryLock;
+use headcount_node::paths::{is_present, read_if_present};
 use segment::SpoolSegment;
 use std::ffi::OsStr;
 use std::fs::{self, DirBuilder};
@@ -55,12 +56,12 @@ impl Spool {
         DirBuilder::new().recursive(true).mode(0o700).create(&path).map_err(io_error)?;
         let lock = DirectoryLock::take(&path).map_err(io_error)?;
         let lock = lock.ok_or_else(|| FollowError::InUse(path.clone()))?;
-        let id = id_of(&path).unwrap_or_default();
-        let source_id = fs::read_to_string(path.join(SOURCE_FILE)).unwrap_or_default();
+        let id = id_of(&path).map_err(io_error)?.unwrap_or_default();
+        let source_id = read_if_present(&path.join(SOURCE_FILE)).map_err(io_error)?;
         let mut spool = Spool {
             path: path.clone(),
             id,
-            source_id,
+            source_id: source_id.unwrap_or_default(),
             segments: Vec::new(),
             _lock: Arc::new(lock),
         };
@@ -88,7 +89,7 @@ impl Spool {
         let Some((first, _)) = self.data()?.into_iter().next() else { return Ok(()) };
         for number in first.segment.. {
             let path = self.file(number, STREAM);
-            if !path.exists() {
+            if !is_present(&path)? {
                 break;
             }
             match SpoolSegment::open(path, number)? {
@@ -223,8 +224,8 @@ impl SpoolOffset {
     }
 }
 
-fn id_of(spool: &Path) -> Option<u64> {
-    fs::read_to_string(spool.join(ID_FILE)).ok()?.trim().parse().ok()
+fn id_of(spool: &Path) -> io::Result<Option<u64>> {
+    Ok(read_if_present(&spool.join(ID_FILE))?.and_then(|id| id.trim().parse().ok()))
 }
 
 /// Returns the spool's directory, which is below `--dir` or the user's state directory.
@@ -237,7 +238,9 @@ fn path_of(options: &MigrateOptions, copy: Option<u64>) -> Result<PathBuf, Follo
     });
     let base = base.ok_or(FollowError::NoSpool)?;
     let mut folders = fs::read_dir(&base).into_iter().flatten().flatten().map(|entry| entry.path());
-    let known = folders.find(|path| copy.is_some() && id_of(path) == copy);
+    // Folders that cannot be read may be another user's. If the copy is among them, it is reported
+    // as missing.
+    let known = folders.find(|path| copy.is_some() && id_of(path).is_ok_and(|id| id == copy));
     let name = format!("{} to {}{}", options.source.target, options.target.target, options.map);
     let plain = |letter: char| match letter {
         'a'..='z' | 'A'..='Z' | '0'..='9' | '.' | '-' | '_' => letter,
