@@ -196,7 +196,8 @@ impl Outbound {
             let mut make_room = |draft: &mut Draft| {
                 if draft.states.deltas.bytes() >= BATCH_BYTES_MAX {
                     let next = Draft::divided(Deltas::new(stamp), division, stamp);
-                    frames.push(self.push(std::mem::replace(draft, next), context.end(Stamp::NEVER)));
+                    frames
+                        .push(self.push(std::mem::replace(draft, next), context.end(Stamp::NEVER)));
                 }
             };
             draft.add(division, drained, &mut make_room);
