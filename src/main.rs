@@ -117,6 +117,9 @@ fn run_node(
     open_files::fit_clients(&mut config, headcount_system::open_files_limit())?;
     let databases = u16::try_from(config.databases).unwrap_or(u16::MAX);
     let files = headcount_disk::DataFiles::open(&config)?;
+    for name in files.iter().flat_map(DataFiles::names).chain([headcount_consensus::FOLDER]) {
+        headcount_system::keep_private(&config.dir.join(name));
+    }
     let has_data = files.as_ref().is_some_and(DataFiles::exist);
     let import = StartImport::find(&config, has_data, started_in)?;
     let cluster = headcount_peer::make_cluster(&config, has_data)?;

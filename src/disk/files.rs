@@ -64,6 +64,12 @@ impl DataFiles {
         self.identity().is_some()
     }
 
+    /// The names of the snapshot and of the segments of the log.
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        let LogFiles { snapshot, segments, .. } = &self.found;
+        snapshot.iter().map(|it| &*it.file).chain(segments.iter().map(|it| &*it.file))
+    }
+
     /// Whether the files contain any records or a snapshot.
     pub(crate) fn has_data(&self) -> bool {
         let LogFiles { snapshot, segments, .. } = &self.found;

@@ -1,14 +1,10 @@
 //! Implements [`Storage`] on a directory of the file system.
 
 use super::storage::{Append, ReadAt, Storage, WriteAt};
-use std::fs::{self, DirBuilder, File};
+use std::fs::{self, File};
 use std::io::{self, Write};
-use std::os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt};
+use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
-
-/// The files have all keys, so only the server's user and its group may read them.
-const FILE_MODE: u32 = 0o640;
-const DIRECTORY_MODE: u32 = 0o750;
 
 /// A directory of the file system that holds log files.
 #[derive(Clone, Debug)]
@@ -40,7 +36,7 @@ fn create_all(path: &Path, mut sync: impl FnMut(&Path) -> io::Result<()>) -> io:
     let is_missing = |path: &&Path| !path.as_os_str().is_empty() && !path.is_dir();
     let missing: Vec<&Path> = path.ancestors().take_while(is_missing).collect();
     for directory in missing.into_iter().rev() {
-        match DirBuilder::new().mode(DIRECTORY_MODE).create(directory) {
+        match fs::create_dir(directory) {
             // Another process may have created it meanwhile.
             Err(error) if !directory.is_dir() => return Err(error),
             _ => {}
@@ -56,9 +52,13 @@ impl Storage for Directory {
     type Source = File;
 
     fn create(&self, name: &str) -> io::Result<File> {
-        let mut options = File::options();
-        options.read(true).write(true).create(true).truncate(true).mode(FILE_MODE);
-        options.open(self.path.join(name))
+        // Only a file that is open for reading can be mapped.
+        File::options()
+            .read(true)
+            .write(true)
+            .create(true)
+            .truncate(true)
+            .open(self.path.join(name))
     }
 
     fn open(&self, name: &str) -> io::Result<File> {

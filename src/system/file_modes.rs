@@ -2,9 +2,10 @@
 //!
 //! The umask does that for every file and directory, so code that creates one names no mode.
 
-use rustix::fs::{FileType, Mode, fchmod, fstat};
+use rustix::fs::{FileType, Mode, chmod, fchmod, fstat, stat};
 use rustix::process::umask;
 use std::io;
+use std::path::Path;
 use std::sync::OnceLock;
 
 /// The permissions that no new file gets: files have at most mode 0640, and directories 0750.
@@ -23,6 +24,16 @@ pub fn keep_new_files_private() {
 pub fn mode_by_inherited_umask(mode: u32) -> Option<u32> {
     // The type of a mode has 16 bits on macOS.
     INHERITED.get().map(|mask| mode & !(u64::from(mask.bits()) as u32))
+}
+
+/// Restricts a file or directory like a new one, if it exists: it may have been copied here, or
+/// written with another umask.
+pub fn keep_private(path: &Path) {
+    let mode = stat(path).map(|file| Mode::from_raw_mode(file.st_mode));
+    if let Some(mode) = mode.ok().filter(|mode| mode.intersects(WITHHELD)) {
+        // This fails for the file of another user, whose choice its mode is.
+        let _ = chmod(path, mode - WITHHELD);
+    }
 }
 
 /// Restricts standard output like a new file, if it is a file: a shell has created that with its

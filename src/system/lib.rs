@@ -23,7 +23,9 @@ use linux as os;
 use macos as os;
 
 pub use errors::{error_text, is_address_absent, is_exhausted};
-pub use file_modes::{keep_new_files_private, keep_output_private, mode_by_inherited_umask};
+pub use file_modes::{
+    keep_new_files_private, keep_output_private, keep_private, mode_by_inherited_umask,
+};
 pub use os::{
     IGNORED_SIGNALS, SHUTDOWN_SIGNALS, SystemLog, daemonize, disable_huge_pages, free_disk_bytes,
     limit_unsent_bytes, overwrite_arguments, punch_hole, resident_bytes, set_user_timeout,

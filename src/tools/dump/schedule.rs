@@ -44,6 +44,7 @@ impl Schedule {
     pub fn start(node: &Arc<Node>) -> io::Result<Option<Schedule>> {
         let backups = node.config().backups.clone();
         let known = Series::find(&node.config());
+        known.iter().for_each(|series| series.keep_private(node));
         if backups.interval_s == 0 {
             known.iter().for_each(Series::remove_partial);
             return Ok(None);

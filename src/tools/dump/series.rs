@@ -82,6 +82,11 @@ impl Series {
         all.iter().filter(|path| *path != latest).take(old).try_for_each(fs::remove_file)
     }
 
+    /// Keeps the existing backups from other users of the machine.
+    pub(super) fn keep_private(&self, node: &Node) {
+        self.files(node).iter().flatten().for_each(|path| headcount_system::keep_private(path));
+    }
+
     /// Removes the partial backups of killed servers. The caller is not writing one.
     pub(super) fn remove_partial(&self) {
         remove_files(&self.folder, |path| {

@@ -1,6 +1,7 @@
 //! What other users of the machine can read: the process list, and files.
 
 use super::{call, refusal};
+use crate::durability::server::DurableServer;
 use crate::support::{CONFIG_FILE, Kind, Launch, Running, Server, eventually, free_port, program};
 use rustix::process::Signal;
 use std::fs::{self, File, Permissions};
@@ -119,4 +120,26 @@ fn other_users_cannot_read_what_the_program_writes() {
     assert_eq!([mode(&socket), mode(&pid)], [0o777, 0o644], "these follow the umask");
     assert!(server.signal(Signal::TERM).success());
     assert!(assert_private(folder.path()) >= 8);
+}
+
+#[test]
+fn a_start_restricts_the_data_files_that_it_finds() {
+    let flags = ["--backup-interval", "1", "--linearizable-prefix", "lock:"];
+    let mut durable = DurableServer::new(&flags);
+    durable.start();
+    assert_eq!([&["INCR", "k"][..], &["SAVE"]].map(|it| durable.ask(it)), ["(integer) 1", "OK"]);
+    let found = |pattern: &str| -> Vec<_> {
+        let paths = glob::glob(&format!("{}/{pattern}", durable.path().display()));
+        paths.expect("a pattern").flatten().collect()
+    };
+    eventually("there is a backup", || !found("backups/*.hcb").is_empty());
+    let paths = ["*.hcl", "*.hcs", "linearizable", "backups/*.hcb"].map(found);
+    assert!(durable.signal(Signal::TERM).success());
+    for path in paths.iter().flatten() {
+        fs::set_permissions(path, Permissions::from_mode(0o755)).expect("a mode");
+    }
+    durable.start();
+    for path in paths.iter().flatten().filter(|path| path.exists()) {
+        assert_eq!(mode(path), 0o750, "{}", path.display());
+    }
 }
