@@ -329,7 +329,7 @@ impl LogWriterLoop {
                 AppendFsync::No => bytes >= UNSYNCED_BYTES_MAX || unsynced >= UNSYNCED_MAX,
             };
         self.writer.write()?;
-        self.report_handed_over();
+        self.report_in_kernel();
         // A full writer needs a sync, which frees its buffer.
         if is_due || !self.unappended.is_empty() || self.retry.is_some() {
             self.synced = now;
@@ -343,7 +343,7 @@ impl LogWriterLoop {
     }
 
     /// Tells the redo file and waiting clients what the log has handed to the kernel.
-    fn report_handed_over(&self) {
+    fn report_in_kernel(&self) {
         let written = self.writer.written();
         if let Some(redo) = &mut *self.disk.redo.writer.lock() {
             redo.check_numbers(self.writer.appended() + self.unappended.len() as u64);

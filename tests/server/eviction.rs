@@ -4,6 +4,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
+use crate::support::random::Random;
 use crate::support::{Server, eventually};
 use headcount_client::{Client, Reply};
 
@@ -114,6 +115,23 @@ fn the_limit_is_reached(server: &Server) {
     eventually("the rest is evicted", is_done);
     // Not much more is evicted than the limit requires.
     assert!(counted(server) > limit * 8 / 10);
+}
+
+/// Overwrites 9 MB of sessions eight times, as fast as the server takes them.
+#[test]
+fn what_waits_for_the_disk_causes_no_eviction_and_no_refusal() {
+    for policy in ["allkeys-lru", "noeviction"] {
+        let server = Server::headcount(&["--appendonly", "yes"]);
+        let (mut client, mut random) = (server.connect(), Random::new(1, 0));
+        set_maxmemory(&mut client, policy, number(&server, "used_memory") + (13 << 20));
+        for key in (0..900).cycle().take(8 * 900) {
+            let words = std::iter::repeat_with(|| random.next().to_le_bytes());
+            let value: Vec<u8> = words.take(1_250).flatten().collect();
+            let reply = client.call(&[b"SET", format!("session:{key}").as_bytes(), &value]);
+            assert_eq!(reply.expect("a reply"), Reply::Simple("OK".into()), "{policy}");
+        }
+        assert_eq!(number(&server, "evicted_keys"), 0);
+    }
 }
 
 #[test]

@@ -65,7 +65,7 @@ impl LogWriterLoop {
             // The disk accepts no writes at present. The node does not depend on the states in
             // these records, so they need not wait in memory.
             self.unappended = without_states(std::mem::take(&mut self.unappended), now_ms).into();
-            self.report_handed_over();
+            self.report_in_kernel();
         }
         self.disk.request_sync();
     }
@@ -160,7 +160,7 @@ impl LogWriterLoop {
             return Err("too many writes are waiting for the disk".to_owned());
         }
         let rotated = self.writer.write().and_then(|_| {
-            self.report_handed_over();
+            self.report_in_kernel();
             self.writer.rotate()
         });
         let failure = rotated.as_ref().err().map(WriteFault::to_string);

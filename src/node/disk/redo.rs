@@ -29,19 +29,19 @@ pub struct RedoFile {
 
 impl Disk {
     /// Makes the drain `wrote` survive the end of the process, if the node keeps a log. Returns
-    /// false if the caller has to wait for [`Disk::handed_over`].
+    /// false if the caller has to wait for [`Disk::in_kernel`].
     #[inline]
-    pub fn hand_over(&self, keyspace: &Keyspace, wrote: u64) -> bool {
+    pub fn put_in_kernel(&self, keyspace: &Keyspace, wrote: u64) -> bool {
         self.cluster.progress.written() >= wrote
             || !self.is_logging()
             || self.write_redo(keyspace, wrote)
     }
 
-    /// Waits until [`Disk::hand_over`] succeeds.
-    pub async fn handed_over(&self, keyspace: &Keyspace, wrote: u64) {
+    /// Waits until [`Disk::put_in_kernel`] succeeds.
+    pub async fn in_kernel(&self, keyspace: &Keyspace, wrote: u64) {
         loop {
             let changed = self.changed.notified();
-            if self.hand_over(keyspace, wrote) {
+            if self.put_in_kernel(keyspace, wrote) {
                 return;
             }
             self.request_write();

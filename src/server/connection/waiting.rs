@@ -268,7 +268,8 @@ impl Connection<'_> {
     /// With `appendfsync always` these are all writes that the client made or can have seen; all
     /// that wait share one fsync. While the disk fails, only clients that have written wait, so
     /// reads go on. With `everysec` and `no`, only the client's own writes count, and only have to
-    /// be in the kernel. With `everysec` it also waits if the disk lags by seconds. What DUMP returns must be on disk in any case.
+    /// be in the kernel. With `everysec` it also waits if the disk lags by seconds. What DUMP
+    /// returns must be on disk in any case.
     pub(super) async fn await_disk(&mut self) -> Result<(), End> {
         if self.session.drains.as_primary.get().is_some() {
             Box::pin(self.await_majority()).await?;
@@ -291,8 +292,8 @@ impl Connection<'_> {
             AppendFsync::EverySec if disk.is_lagging(wrote, Instant::now) => {
                 DiskCondition::CaughtUp
             }
-            _ if disk.hand_over(keyspace, wrote) => return Ok(()),
-            AppendFsync::EverySec | AppendFsync::No => DiskCondition::HandedOver,
+            _ if disk.put_in_kernel(keyspace, wrote) => return Ok(()),
+            AppendFsync::EverySec | AppendFsync::No => DiskCondition::InKernel,
         };
         self.held = std::mem::take(&mut self.shared.io_buffers.borrow_mut().replies.bytes);
         self.finish(flag::AWAITS_REPLY, awaited.wait(disk, keyspace, wrote)).await?;
@@ -350,7 +351,7 @@ enum DiskCondition {
     /// The disk no longer lags.
     CaughtUp,
     /// The kernel has the client's writes.
-    HandedOver,
+    InKernel,
 }
 
 impl DiskCondition {
@@ -361,9 +362,9 @@ impl DiskCondition {
             DiskCondition::CaughtUp => {
                 disk.stats.delayed.fetch_add(1, Relaxed);
                 disk.caught_up(wrote).await;
-                disk.handed_over(keyspace, wrote).await;
+                disk.in_kernel(keyspace, wrote).await;
             }
-            DiskCondition::HandedOver => disk.handed_over(keyspace, wrote).await,
+            DiskCondition::InKernel => disk.in_kernel(keyspace, wrote).await,
         }
     }
 }

@@ -1,19 +1,20 @@
 //! The server is killed with SIGKILL while clients write and snapshots are taken.
 
 use crate::durability::server::DurableServer;
-use crate::support::{eventually, patience};
+use crate::support::random::Random;
+use crate::support::{eventually, patience, program};
 use headcount_client::{Client, Reply};
 use rustix::process::Signal;
 use std::net::SocketAddr;
 use std::sync::Mutex;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 const KEYS: usize = 5;
 const CONNECTIONS: usize = 4;
 const KILLS: usize = 10;
 
 /// Returns the number of kills, which `HEADCOUNT_DURABILITY_KILLS` can raise.
-fn kills() -> usize {
+pub fn kills() -> usize {
     std::env::var("HEADCOUNT_DURABILITY_KILLS")
         .map_or(KILLS, |text| text.parse().expect("a number"))
 }
@@ -53,14 +54,11 @@ fn count_until_it_ends(address: SocketAddr, seed: usize, counts: &Mutex<Counts>)
     }
 }
 
-fn kill_again_and_again(
-    durable: &mut DurableServer,
-    kills: usize,
-    check: impl Fn(&Counts, [u64; KEYS]),
-) {
+fn nothing_acknowledged_is_lost_nor_counted_twice(appendfsync: &str) {
+    let mut durable = DurableServer::new(&["--appendfsync", appendfsync]);
     let counts = Mutex::new(Counts::default());
     let acknowledged = || counts.lock().expect("counts").acknowledged.iter().sum::<u64>();
-    for kill in 0..kills {
+    for kill in 0..kills() {
         durable.start();
         let (address, before) = (durable.address(), acknowledged());
         std::thread::scope(|scope| {
@@ -78,28 +76,100 @@ fn kill_again_and_again(
             durable.signal(Signal::KILL);
         });
         durable.start();
-        let there = std::array::from_fn(|key| {
+        let there: [u64; KEYS] = std::array::from_fn(|key| {
             durable
                 .ask(&["INCRBY", &name(key), "0"])
                 .replace("(integer) ", "")
                 .parse()
                 .expect("a number")
         });
-        check(&counts.lock().expect("counts"), there);
-        durable.signal(Signal::KILL);
-    }
-}
-
-#[test]
-fn nothing_acknowledged_under_always_is_lost_nor_counted_twice() {
-    let mut durable = DurableServer::new(&["--appendfsync", "always"]);
-    kill_again_and_again(&mut durable, kills(), |counts, there| {
+        let counts = counts.lock().expect("counts");
         for (key, there) in there.into_iter().enumerate() {
             assert!(there >= counts.acknowledged[key], "{there} < {:?}", counts.acknowledged);
             assert!(there >= counts.shown[key], "{there} was {} once", counts.shown[key]);
             assert!(there <= counts.asked[key], "{there} > {:?}", counts.asked);
         }
-    });
+        durable.signal(Signal::KILL);
+    }
+}
+
+#[test]
+fn a_kill_loses_nothing_with_always() {
+    nothing_acknowledged_is_lost_nor_counted_twice("always");
+}
+
+#[test]
+fn a_kill_loses_nothing_with_everysec() {
+    nothing_acknowledged_is_lost_nor_counted_twice("everysec");
+}
+
+#[test]
+fn a_kill_loses_nothing_with_no() {
+    nothing_acknowledged_is_lost_nor_counted_twice("no");
+}
+
+/// Each command is the last one before a kill. Blocked clients, scripts and transactions reply on
+/// paths of their own.
+#[test]
+fn each_kind_of_write_survives_a_kill_right_after_its_reply() {
+    let mut durable = DurableServer::new(&[]);
+    durable.start();
+    let pipelines: [&[&str]; 10] = [
+        &["SADDEX online 600 ann", "HINCRBY h f 2", "ZINCRBY z 1.5 m", "XADD x 1-1 a b"],
+        &["MULTI", "INCR k", "RENAME k other", "EXEC"],
+        &["EVAL return(redis.call('INCR','s')) 0"],
+        &["ONCE token INCRBY k 7"],
+        &["RPUSH l a b", "BLMOVE l m LEFT LEFT 0"],
+        &["SETBIT b 70000 1", "PFADD p a b c", "APPEND text abc"],
+        &["EXPIRE k 600", "SREM online ann"],
+        &["DEL h", "HINCRBY h f 1"],
+        &["FLUSHALL"],
+        &["INCR k"],
+    ];
+    for pipeline in pipelines {
+        let mut client = durable.connect();
+        for command in pipeline {
+            client.call(&command.split(' ').collect::<Vec<_>>()).expect("a reply");
+        }
+        let before = durable.ask(&["DEBUG", "DIGEST"]);
+        durable.signal(Signal::KILL);
+        durable.start();
+        assert_eq!(durable.ask(&["DEBUG", "DIGEST"]), before, "{pipeline:?}");
+    }
+}
+
+/// The largest value does not fit into the redo file, and the others fill it.
+#[test]
+fn large_values_survive_a_kill() {
+    let (mut durable, mut random) = (DurableServer::new(&[]), Random::new(1, 0));
+    durable.start();
+    for (count, bytes) in [(1, 9 << 20), (40, 300 << 10), (1, 3 << 20)] {
+        let words = std::iter::repeat_with(|| random.next().to_le_bytes());
+        let value: Vec<u8> = words.take(bytes / 8).flatten().collect();
+        let mut client = durable.connect();
+        for key in 0..count {
+            client.call(&[b"SET", name(key).as_bytes(), &value]).expect("a reply");
+        }
+        durable.signal(Signal::KILL);
+        durable.start();
+        for key in 0..count {
+            let reply = durable.connect().call(&["GET", &name(key)]).expect("a reply");
+            assert!(matches!(reply, Reply::Bulk(it) if it == value), "{key} of {bytes} bytes");
+        }
+    }
+}
+
+#[test]
+fn a_repair_keeps_the_writes_that_the_log_lacked_at_a_kill() {
+    let (mut durable, mut repaired) = (DurableServer::new(&[]), DurableServer::new(&[]));
+    durable.start();
+    (0..20).for_each(|_| drop(durable.ask(&["INCR", "k"])));
+    durable.signal(Signal::KILL);
+    let mut repair = std::process::Command::new(program());
+    let output = repair.arg("repair").args([durable.path(), repaired.path()]).output();
+    assert!(output.expect("an output").status.success());
+    repaired.start();
+    assert_eq!(repaired.ask(&["GET", "k"]), "\"20\"");
 }
 
 /// No client asks for the write, so only the server's timer can cause it.
@@ -108,11 +178,12 @@ fn everysec_writes_counts_by_itself() {
     let mut durable = DurableServer::new(&["--appendfsync", "everysec"]);
     durable.start();
     let is_logged = |durable: &DurableServer| {
-        // A copy of the folder has what a crash at this moment would leave.
+        // A crash of the machine at this moment would leave the folder, without the redo file.
         let mut copy = DurableServer::new(&["--appendonly", "yes"]);
         let mut cp = std::process::Command::new("cp");
         let is_copied = cp.arg("-R").arg(durable.path().join(".")).arg(copy.path()).status();
         assert!(is_copied.expect("cp").success());
+        std::fs::remove_file(copy.path().join("redo.hcr")).expect("a redo file");
         copy.start();
         copy.ask(&["GET", "k"]) == "\"100\""
     };
@@ -121,29 +192,6 @@ fn everysec_writes_counts_by_itself() {
         client.call(&["INCR", "k"]).expect("a reply");
     }
     eventually("the log has all counts", || is_logged(&durable));
-}
-
-#[test]
-#[ignore = "a benchmark, which needs an optimised build and a quiet machine"]
-fn benchmark_everysec_loses_no_more_than_two_seconds() {
-    let mut durable = DurableServer::new(&["--appendfsync", "everysec"]);
-    durable.start();
-    let (mut client, begun) = (durable.connect(), Instant::now());
-    let mut acknowledged = Vec::new();
-    while begun.elapsed() < Duration::from_millis(3_500) {
-        client.call(&["INCR", "k"]).expect("a reply");
-        acknowledged.push(begun.elapsed());
-    }
-    let killed = begun.elapsed();
-    durable.signal(Signal::KILL);
-    durable.start();
-    let there: usize =
-        durable.ask(&["INCRBY", "k", "0"]).replace("(integer) ", "").parse().expect("a number");
-    assert!(there <= acknowledged.len());
-    // Up to a second passes until the counts are drained, and a busy machine may take another
-    // second to write them.
-    let old = acknowledged.iter().filter(|at| **at + Duration::from_secs(2) < killed).count();
-    assert!(there >= old, "{there} of {old} increments that were older than 2 s");
 }
 
 #[test]

@@ -1,13 +1,13 @@
 //! Three nodes that are killed in turn while clients count.
 
+use crate::durability::kills::kills;
 use crate::durability::server::DurableServer;
 use crate::support::{eventually, free_port, patience};
 use headcount_client::{Client, Reply};
+use headcount_needs::needs;
 use rustix::process::Signal;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
-
-const ROUNDS: usize = 6;
 
 pub fn nodes(appendfsync: &str) -> Vec<DurableServer> {
     let ports: Vec<String> = (0..3).map(|_| free_port().to_string()).collect();
@@ -37,8 +37,18 @@ fn count(client: &mut Client) -> bool {
 }
 
 #[test]
-fn counts_are_exact_after_rolling_kills() {
-    let mut nodes = nodes("always");
+fn counts_are_exact_after_kills_with_always() {
+    counts_are_exact_after_kills("always");
+}
+
+#[test]
+fn counts_are_exact_after_kills_with_everysec() {
+    counts_are_exact_after_kills("everysec");
+}
+
+/// The nodes are killed in turn, and after each turn all at once.
+fn counts_are_exact_after_kills(appendfsync: &str) {
+    let mut nodes = nodes(appendfsync);
     nodes.iter_mut().for_each(DurableServer::spawn);
     let addresses: Vec<_> = nodes.iter().map(DurableServer::address).collect();
     nodes.iter().for_each(|node| eventually("it answers", || is_up(node)));
@@ -64,12 +74,15 @@ fn counts_are_exact_after_rolling_kills() {
                 }
             });
         }
-        for round in 0..ROUNDS {
+        for killed in [0..1, 1..2, 2..3, 0..3].into_iter().cycle().take(kills()) {
             std::thread::sleep(Duration::from_millis(150));
-            let node = &mut nodes[round % 3];
-            node.signal(Signal::KILL);
+            let killed = &mut nodes[killed];
+            for node in killed.iter_mut() {
+                node.signal(Signal::KILL);
+            }
             std::thread::sleep(Duration::from_millis(50));
-            node.start();
+            killed.iter_mut().for_each(DurableServer::spawn);
+            killed.iter().for_each(|node| eventually("it answers", || is_up(node)));
         }
         is_over.store(true, Ordering::Relaxed);
     });
@@ -98,11 +111,9 @@ pub fn number(shown: &str) -> u64 {
     shown.replace("(integer) ", "").parse().expect("a number")
 }
 
-/// WAIT counts peers that have the writes in memory, and WAITAOF those that have them on disk,
-/// which takes long with `no`.
-#[test]
-fn what_peers_have_in_memory_and_what_on_disk_are_told_apart() {
-    let mut nodes = nodes("no");
+/// Starts three nodes, and returns them with a client of the first one, once all have met.
+fn connected(appendfsync: &str) -> (Vec<DurableServer>, Client) {
+    let mut nodes = nodes(appendfsync);
     nodes.iter_mut().for_each(DurableServer::spawn);
     nodes.iter().for_each(|node| eventually("it answers", || is_up(node)));
     let mut client = nodes[0].connect();
@@ -110,14 +121,37 @@ fn what_peers_have_in_memory_and_what_on_disk_are_told_apart() {
         client.call(&["INCR", "k"]).expect("INCR");
         client.call(&["WAIT", "2", "100"]).expect("WAIT") == Reply::Integer(2)
     });
-    client.call(&["INCR", "k"]).expect("INCR");
-    let kept = |client: &mut Client, words: &[&str]| client.call(words).expect("WAITAOF");
-    let nobody = Reply::Array(vec![Reply::Integer(0), Reply::Integer(0)]);
-    assert_eq!(kept(&mut client, &["WAITAOF", "1", "2", "100"]), nobody);
-    for node in &nodes {
-        node.ask(&["CONFIG", "SET", "appendfsync", "everysec"]);
+    (nodes, client)
+}
+
+/// Increments a counter, and returns what WAITAOF says of this node's disk and of both peers' disks.
+fn count_and_wait(client: &mut Client, timeout_ms: u128) -> Reply {
+    assert!(count(client));
+    client.call(&["WAITAOF", "1", "2", &timeout_ms.to_string()]).expect("WAITAOF")
+}
+
+fn on_disks(peers: i64) -> Reply {
+    Reply::Array(vec![Reply::Integer(1), Reply::Integer(peers)])
+}
+
+/// With `no`, a node syncs only every 30 seconds by itself.
+#[test]
+fn a_waiting_client_brings_the_syncs_of_all_nodes_forward() {
+    let (_nodes, mut client) = connected("no");
+    for _ in 0..20 {
+        assert_eq!(count_and_wait(&mut client, patience().as_millis().min(25_000)), on_disks(2));
     }
-    let all = Reply::Array(vec![Reply::Integer(1), Reply::Integer(2)]);
-    assert_eq!(kept(&mut client, &["WAITAOF", "1", "2", "0"]), all);
-    assert_eq!(kept(&mut client, &["WAITAOF", "0", "1", "0"]), all);
+}
+
+#[needs("linux")]
+#[test]
+fn what_peers_have_in_memory_and_what_on_disk_are_told_apart() {
+    let (nodes, mut client) = connected("everysec");
+    nodes[2].limit_files(Some(0));
+    assert!(count(&mut client));
+    assert_eq!(client.call(&["WAIT", "2", "0"]).expect("WAIT"), Reply::Integer(2));
+    assert_eq!(client.call(&["WAITAOF", "1", "1", "0"]).expect("WAITAOF"), on_disks(1));
+    assert_eq!(client.call(&["WAITAOF", "1", "2", "1500"]).expect("WAITAOF"), on_disks(1));
+    nodes[2].limit_files(None);
+    assert_eq!(count_and_wait(&mut client, 0), on_disks(2));
 }

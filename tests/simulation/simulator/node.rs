@@ -255,7 +255,7 @@ impl Node {
 
 impl Process {
     /// Copies the writes so far to the redo file, as the server does before a reply.
-    pub fn hand_over(&mut self, now: Now) {
+    pub fn write_redo(&mut self, now: Now) {
         let Some(log) = self.log.as_mut().filter(|_| self.keeps_log) else { return };
         let Some(redo) = &mut log.redo else { return };
         let wrote = self.engine.handles().progress.ticket();

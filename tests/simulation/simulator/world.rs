@@ -399,7 +399,7 @@ impl<'p> World<'p> {
         };
         let (first, is_logging) = (client.history.len(), self.log.is_some());
         let done = client.run(command);
-        process.hand_over(now);
+        process.write_redo(now);
         self.note_acknowledged(index);
         for id in (first..self.history.len()).filter(|_| is_logging) {
             let text = self.history.show(id);
