@@ -130,12 +130,14 @@ impl ReplicationEngine {
                 false => is_connected,
             };
         // Two new nodes may admit each other while the cluster refuses both.
-        let is_admitted = is_only_node || connected().any(has_data);
+        let serves = |peer: &PeerState| matches!(peer.service(), Service::Since(_));
+        let is_admitted = is_only_node || connected().any(serves);
+        if !is_admitted && self.peers.has_untried_address() {
+            self.gate.note_progress(now.mono_ms);
+        }
         match self.peers.refusal().filter(|_| !is_admitted) {
             Some(reason) => self.gate.refuse(reason, now),
-            None if is_connected || is_only_node => self.gate.end_refusal(now),
-            // A peer that has refused this node, and is down now, still has the data.
-            None => {}
+            None => self.gate.end_refusal(now),
         }
         self.gate.set_new(!(has_joined && self.gate.is_open()), !has_joined);
     }

@@ -21,7 +21,9 @@ struct DialTarget {
     seed: bool,
     next_ms: MonoMs,
     backoff_ms: u64,
-    /// Why the node there has refused the last attempt.
+    /// Whether any attempt has ended.
+    is_tried: bool,
+    /// Why the node there has refused this one, unless a connection was opened since.
     refusal: Option<String>,
 }
 
@@ -66,7 +68,7 @@ impl DialScheduler {
     /// Records that `node` has answered at an address, and resets the address's backoff.
     pub(crate) fn opened(&mut self, address: &str, node: NodeId) {
         if let Some(target) = self.targets.get_mut(address) {
-            (target.node, target.refusal) = (Some(node), None);
+            (target.node, target.is_tried, target.refusal) = (Some(node), true, None);
             target.backoff_ms = BACKOFF_MIN_MS;
             target.next_ms = MonoMs::ZERO;
         }
@@ -81,14 +83,21 @@ impl DialScheduler {
         }
     }
 
-    /// Records why the node at an address has refused the last attempt; `None` if none has.
+    /// Records that an attempt has failed, and why if a node has refused it. An attempt without an
+    /// answer leaves an earlier refusal in place, because that node may only be slow or restarting.
     pub(crate) fn set_refusal(&mut self, address: &str, refusal: Option<String>) {
         if let Some(target) = self.targets.get_mut(address) {
-            target.refusal = refusal;
+            target.is_tried = true;
+            target.refusal = refusal.or(target.refusal.take());
         }
     }
 
-    /// An address whose node has refused the last attempt and is not `connected`, and the reason.
+    /// Whether the first attempt at an address has yet to end, and its node is not `connected`.
+    pub(crate) fn has_untried(&self, connected: impl Fn(NodeId) -> bool) -> bool {
+        self.targets.values().any(|it| !it.is_tried && !it.node.is_some_and(&connected))
+    }
+
+    /// An address whose node has refused this one and is not `connected`, and the reason.
     pub(crate) fn refusal(&self, connected: impl Fn(NodeId) -> bool) -> Option<(&str, &str)> {
         let mut waiting = self.targets.iter().filter(|(_, it)| !it.node.is_some_and(&connected));
         waiting.find_map(|(address, target)| Some((address.as_str(), target.refusal.as_deref()?)))
@@ -162,6 +171,7 @@ impl DialScheduler {
             seed: false,
             next_ms: MonoMs::ZERO,
             backoff_ms: BACKOFF_MIN_MS,
+            is_tried: false,
             refusal: None,
         };
         self.targets.entry(address.to_owned()).or_insert_with(new)

@@ -84,9 +84,14 @@ impl PeerTable {
         self.dials.failed(address, now.mono_ms, rng);
     }
 
-    /// Records why the node at an address has refused the last attempt; `None` if none has.
+    /// Records that an attempt has failed, and why if a node has refused it.
     pub(crate) fn set_refusal(&mut self, address: &str, refusal: Option<String>) {
         self.dials.set_refusal(address, refusal);
+    }
+
+    /// Whether the first attempt at some address has yet to end.
+    pub(crate) fn has_untried_address(&self) -> bool {
+        self.dials.has_untried(|node| is_dialled(&self.of_nodes, node))
     }
 
     /// Says which node refuses this one, and why.

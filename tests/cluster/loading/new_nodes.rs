@@ -112,6 +112,11 @@ fn new_nodes_that_admit_each_other_wait_for_the_cluster_that_refuses_them() {
     eventually("the two have met", || new[0].server.info("peers").as_deref() == Some("1"));
     new[0].restart();
     assert_refused(&new.each_ref().map(|node| (node, "different values of cluster-secret")));
+    // A node that has stopped answering still has the data.
+    established.server.send_signal(Signal::STOP);
+    std::thread::sleep(Duration::from_secs(3));
+    assert_refused(&new.each_ref().map(|node| (node, "different values of cluster-secret")));
+    established.server.send_signal(Signal::CONT);
     for node in &new {
         let set = ["CONFIG", "SET", "cluster-secret", SECRET[1]];
         node.server.connect_early().call(&set).expect("a reply");
