@@ -45,16 +45,6 @@ pub enum BackupError {
     /// `headcount check` has found an incomplete backup, and says what else it has.
     #[error("{description}{gap}")]
     Described { description: String, gap: Gap },
-    #[error(
-        "The server runs an earlier release, which cannot show its data at one moment. Use `headcount dump` of that \
-         release, or upgrade the server"
-    )]
-    EarlierRelease,
-    #[error(
-        "The backup would lack the keys of some slots. Either slots have moved meanwhile, or the user may not run INFO and \
-         CLUSTER SLOTS, which name the other groups"
-    )]
-    SlotsMissing,
     /// The server refused a key for a reason that applies to all further keys as well.
     #[error("{key} was refused, and nothing after it was restored: {reason}")]
     Stopped { key: String, reason: String },

@@ -9,11 +9,10 @@ pub use schedule::Schedule;
 use std::io::{self, IsTerminal, Write};
 use std::time::Instant;
 
-use crate::backup::{BackupError, BackupScope};
+use crate::backup::{BackupError, BackupKey, BackupScope};
 use crate::cli::Login;
-use crate::remote::{self, CommandRunner, ProgressMeter, RemoteError, grouped};
-use headcount_base::KEY_SLOTS;
-use headcount_client::{Client, Reply};
+use crate::remote::{self, CommandRunner, ProgressMeter, grouped, read_moments};
+use headcount_client::Reply;
 use output::{BackupOutput, Dumped};
 
 /// Runs `headcount dump`. The backup goes to standard output, everything else to standard error.
@@ -31,7 +30,10 @@ pub fn dump(login: &Login) -> Result<(), BackupError> {
     let mut output = BackupOutput::begin(out, node_id(&mut first)?, &BackupScope::Dump)?;
     output.add_linearizable(&mut first)?;
     let (begun, mut progress) = (Instant::now(), ProgressMeter::begin(0));
-    let result = add_groups(&mut output, first, login, &mut progress);
+    let result = read_moments(first, login, |db, name, payload| {
+        progress.show(output.dumped.bytes, output.dumped.contents.keys);
+        output.add(BackupKey { db, name, payload })
+    });
     progress.end();
     result?;
     let Dumped { contents, bytes, gap } = output.finish()?;
@@ -39,29 +41,6 @@ pub fn dump(login: &Login) -> Result<(), BackupError> {
     let (keys, more) = (grouped(contents.keys), contents.besides_keys());
     write!(io::stderr(), "Dumped {keys} keys to {megabytes:.1} MB in {seconds:.1} s\n{more}").ok();
     gap.map_or(Ok(()), |gap| Err(BackupError::Incomplete(gap)))
-}
-
-/// Adds one moment of each node group. Fails unless the groups had each slot exactly once at their
-/// moments.
-fn add_groups<W: Write>(
-    output: &mut BackupOutput<W>,
-    mut first: Client,
-    login: &Login,
-    progress: &mut ProgressMeter,
-) -> Result<(), BackupError> {
-    let mut show = |dumped: &Dumped| progress.show(dumped.bytes, dumped.contents.keys);
-    let mut slots = Vec::new();
-    if remote::has_all_keys(&mut first)? {
-        slots = output.add_moment(&mut first, &mut show)?;
-    } else {
-        for login in remote::group_logins(&mut first, login)? {
-            let mut node = remote::connect(&login).map_err(|it| RemoteError::OfGroup(it.into()))?;
-            slots.extend(output.add_moment(&mut node, &mut show)?);
-        }
-    }
-    slots.sort_unstable();
-    let is_whole = slots.into_iter().eq(0..KEY_SLOTS as i64);
-    if is_whole { Ok(()) } else { Err(BackupError::SlotsMissing) }
 }
 
 /// Returns the node id of the server, which a backup contains for information only, or 0 if the

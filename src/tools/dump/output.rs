@@ -1,19 +1,14 @@
 //! Writes the sections of a backup, and counts what it has and lacks.
 
 use crate::backup::{BackupError, BackupKey, BackupScope, BackupWriter, Contents, Gap, Section};
-use crate::remote::{self, CommandRunner, ask, bulk_strings, call};
-use headcount_base::KEY_SLOTS;
+use crate::remote::{self, CommandRunner, RemoteError, ask, bulk_strings};
 use headcount_client::Reply;
 use headcount_log::{FileHeader, LogIdentity};
 use headcount_node::clock::unix_ms;
 use headcount_resp::{ErrorCode, KnownError};
 use std::io::Write;
-use std::time::{Duration, Instant};
 
 const NO_CURSOR: &[u8] = b"0";
-/// How long a node may take to reach a moment at which it has whole transactions.
-const MOMENT_TIMEOUT: Duration = Duration::from_secs(15);
-const MOMENT_PAUSE: Duration = Duration::from_millis(20);
 
 /// What a backup has and lacks.
 #[derive(Default)]
@@ -26,7 +21,7 @@ pub(super) struct Dumped {
 
 pub(super) struct BackupOutput<W: Write> {
     writer: BackupWriter<W>,
-    dumped: Dumped,
+    pub(super) dumped: Dumped,
 }
 
 impl<W: Write> BackupOutput<W> {
@@ -37,7 +32,7 @@ impl<W: Write> BackupOutput<W> {
         Ok(BackupOutput { writer: BackupWriter::begin(out, &header)?, dumped: Dumped::default() })
     }
 
-    fn add(&mut self, entry: BackupKey<'_>) -> Result<(), BackupError> {
+    pub(super) fn add(&mut self, entry: BackupKey<'_>) -> Result<(), BackupError> {
         self.writer.add(entry)?;
         self.dumped.contents.count(entry);
         self.dumped.bytes = self.writer.bytes();
@@ -47,31 +42,6 @@ impl<W: Write> BackupOutput<W> {
     pub(super) fn finish(self) -> Result<Dumped, BackupError> {
         self.writer.finish()?;
         Ok(self.dumped)
-    }
-
-    /// Adds the libraries, tokens and keys that a node has at one moment, and returns the slots
-    /// that its group had then. `progress` is called after each page.
-    pub(super) fn add_moment(
-        &mut self,
-        runner: &mut dyn CommandRunner,
-        mut progress: impl FnMut(&Dumped),
-    ) -> Result<Vec<i64>, BackupError> {
-        let slots = begin_moment(runner)?;
-        loop {
-            let page = match call(runner, &[b"BACKUP.NEXT"])? {
-                Reply::Array(page) => page,
-                Reply::Null => return Ok(slots),
-                other => return Err(remote::unexpected(&other).into()),
-            };
-            for key in page.chunks(3) {
-                let [Reply::Integer(db @ 0..), Reply::Bulk(name), Reply::Bulk(payload)] = key
-                else {
-                    return Err(remote::unexpected(&Reply::Array(key.to_vec())).into());
-                };
-                self.add(BackupKey { db: db.unsigned_abs(), name, payload })?;
-            }
-            progress(&self.dumped);
-        }
     }
 
     pub(super) fn add_linearizable(
@@ -89,46 +59,17 @@ impl<W: Write> BackupOutput<W> {
     }
 }
 
-/// Begins a backup on a node, and returns the slots of its group.
-fn begin_moment(runner: &mut dyn CommandRunner) -> Result<Vec<i64>, BackupError> {
-    let begun = Instant::now();
-    let ends = loop {
-        match ask(runner, &[b"BACKUP.BEGIN"])? {
-            Reply::Array(ends) => break ends,
-            Reply::Error(text)
-                if ErrorCode::TryAgain.matches(&text) && begun.elapsed() < MOMENT_TIMEOUT =>
-            {
-                std::thread::sleep(MOMENT_PAUSE);
-            }
-            other => return Err(failure(&other)),
-        }
-    };
-    let ranges = ends.chunks(2).filter_map(|range| match range {
-        [Reply::Integer(first), Reply::Integer(last)] => Some(*first..=*last),
-        _ => None,
-    });
-    Ok(ranges.flatten().take(KEY_SLOTS).collect())
-}
-
-fn failure(reply: &Reply) -> BackupError {
-    match reply {
-        Reply::Error(text) if KnownError::UnknownCommand.matches(text) => {
-            BackupError::EarlierRelease
-        }
-        other => remote::unexpected(other).into(),
-    }
-}
-
 /// Returns what a backup lacks after this refusal of LINEARIZABLE.DUMP. Fails unless the other keys
 /// are worth saving without these, because the voters may not come back.
 fn gap_of(refusal: Vec<u8>) -> Result<Option<Gap>, BackupError> {
     let reason = match KnownError::of(&refusal) {
         Some(KnownError::NoLinearizableKeys) => return Ok(None),
+        Some(KnownError::UnknownCommand) => return Err(RemoteError::EarlierRelease.into()),
         Some(KnownError::EarlierRelease) => String::from_utf8_lossy(&refusal).into_owned(),
         _ if ErrorCode::NoQuorum.matches(&refusal) => {
             "no majority of their voters has answered. Start those that are down".to_owned()
         }
-        _ => return Err(failure(&Reply::Error(refusal))),
+        _ => return Err(remote::unexpected(&Reply::Error(refusal)).into()),
     };
     Ok(Some(Gap { what: "linearizable keys".to_owned(), reason }))
 }

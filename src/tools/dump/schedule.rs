@@ -11,7 +11,8 @@
 
 use super::output::{BackupOutput, present_gap};
 use super::series::{INCOMPLETE, PARTIAL, Series};
-use crate::backup::{BackupError, BackupScope};
+use crate::backup::{BackupError, BackupKey, BackupScope};
+use crate::remote::read_moment;
 use crate::remote::{self, RemoteError};
 use crate::transfer::write_atomically;
 use headcount_command::LocalClient;
@@ -157,7 +158,7 @@ fn write(
         let mut client = LocalClient::running(node.clone());
         let mut output = BackupOutput::begin(out, id, &BackupScope::Group(group))?;
         output.add_linearizable(&mut client)?;
-        output.add_moment(&mut client, |_| {})?;
+        read_moment(&mut client, |db, name, payload| output.add(BackupKey { db, name, payload }))?;
         let gap = output.finish()?.gap.filter(|_| !is_incomplete);
         gap.map_or(Ok(()), |gap| Err(BackupError::Incomplete(gap)))
     })?;

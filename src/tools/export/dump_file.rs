@@ -6,23 +6,22 @@
 use super::ExportError;
 use super::keys::Export;
 use super::rdb_writer::is_own;
-use crate::remote::libraries;
+use crate::remote::{MOMENT_PAUSE, MOMENT_TIMEOUT, libraries};
 use crate::transfer::{remove_files, write_atomically};
-use headcount_base::UnixMs;
+use headcount_base::{Name, UnixMs};
 use headcount_command::LocalClient;
 use headcount_node::Node;
 use headcount_node::clock::unix_ms;
 use headcount_replication::Payload;
-use headcount_store::{KeyRef, Mode, Scope};
+use headcount_store::{BackupReader, is_hidden};
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Instant;
 
 /// The name of the file while it is written.
 const PARTIAL_RDB: &str = "headcount-export.part";
-/// About how many keys are listed at once.
-const PAGE_KEYS: usize = 1_000;
 
 /// Writes the RDB file `path`. As in Redis, the old file stays until the new one is complete and on
 /// disk.
@@ -33,7 +32,7 @@ pub fn save_rdb(node: &Arc<Node>, path: &Path) -> Result<(), String> {
             Ok(keep_file_of_redis(path)?)
         })
     };
-    // Only Redis 7.4 and later read the deadlines of fields, so that version is used only if needed.
+    // Only Redis 7.4 and later read the deadlines of fields, so few files get that version.
     let written = match write(false) {
         Err(ExportError::WouldLose(_)) => write(true),
         written => written,
@@ -57,39 +56,45 @@ fn keep_file_of_redis(path: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Writes all keys. Without `field_deadlines`, fails at the first hash that has any.
+/// Writes the keys of one moment. Without `field_deadlines`, fails at the first hash that has any.
 fn write_rdb(node: &Arc<Node>, out: impl Write, field_deadlines: bool) -> Result<(), ExportError> {
     let keyspace = &node.keyspace;
     let libraries = libraries(&mut LocalClient::running(node.clone()))?;
     let mut export = Export::begin(out, &libraries, field_deadlines)?;
-    for db in (0..keyspace.databases()).filter(|db| keyspace.is_in_use(*db)) {
-        let mut cursor = Some(0);
-        while let Some(from) = cursor {
-            if node.shutdown.requested().is_some() {
-                return Err(io::Error::other("the server is shutting down").into());
-            }
-            let keys = keyspace.open(Scope::Scan, Mode::Shared, unix_ms());
-            let page = keys.listing().scan(db, from, PAGE_KEYS, &mut |_, _| true);
-            drop(keys);
-            for name in &page.names {
-                if let Some((deadline_ms, payload)) = read(node, KeyRef::new(db, name)) {
-                    export.key(db.into(), name, deadline_ms, payload)?;
-                }
-            }
-            if export.ignored.field_deadlines > 0 {
-                return Err(ExportError::WouldLose(String::new()));
-            }
-            cursor = (page.cursor != 0).then_some(page.cursor);
+    let (mut reader, read_ms) = begin_moment(node)?;
+    while !reader.is_done() {
+        if node.shutdown.requested().is_some() {
+            return Err(io::Error::other("the server is shutting down").into());
+        }
+        let mut read = None;
+        let no_script = keyspace.locks.block_scripts();
+        let stepped = reader.step(keyspace, |db, name, state| {
+            read = (!is_hidden(db)).then(|| (db, Name::from_slice(name), state));
+        });
+        drop(no_script);
+        stepped.map_err(io::Error::other)?;
+        if let Some((db, name, state)) = read {
+            export.key(db, &name, Payload { read_ms, state, ..Payload::default() })?;
+        }
+        if export.ignored.field_deadlines > 0 {
+            return Err(ExportError::WouldLose(String::new()));
         }
     }
     Ok(export.writer.finish()?)
 }
 
-/// Returns the deadline and the state of a key; `None` if it no longer exists.
-fn read(node: &Node, key: KeyRef<'_>) -> Option<(Option<u64>, Payload)> {
-    let now_ms = unix_ms();
-    let mut keys = node.keyspace.open(key, Mode::Exclusive, now_ms);
-    let deadline_ms = keys.without_touching(|keys| keys.deadline(key)).ok()??;
-    let state = keys.states().replicated(key)?;
-    Some((deadline_ms, Payload { read_ms: UnixMs::new(now_ms), state, ..Payload::default() }))
+/// Fixes the moment that the file shows, and returns its time.
+fn begin_moment(node: &Node) -> io::Result<(BackupReader, UnixMs)> {
+    let begun = Instant::now();
+    while begun.elapsed() < MOMENT_TIMEOUT {
+        let no_script = node.keyspace.locks.block_scripts();
+        let no_merge = node.engine().map(|cluster| cluster.engine.lock());
+        let now_ms = unix_ms();
+        if let Ok(reader) = BackupReader::begin(&node.keyspace, now_ms) {
+            return Ok((reader, UnixMs::new(now_ms)));
+        }
+        drop((no_merge, no_script));
+        std::thread::sleep(MOMENT_PAUSE);
+    }
+    Err(io::Error::other("a flush has not ended, or too many backups are being read"))
 }

@@ -23,7 +23,7 @@ pub(super) struct Export<W> {
     /// Number of keys that Redis loads.
     pub(super) keys: u64,
     pub(super) ignored: Ignored,
-    selected: Option<u64>,
+    selected: Option<u16>,
 }
 
 impl<W: Write> Export<W> {
@@ -43,20 +43,15 @@ impl<W: Write> Export<W> {
         Ok(Export { writer, version, keys: 0, ignored: Ignored::default(), selected: None })
     }
 
-    pub(super) fn key(
-        &mut self,
-        db: u64,
-        name: &[u8],
-        deadline_ms: Option<u64>,
-        payload: Payload,
-    ) -> io::Result<()> {
+    pub(super) fn key(&mut self, db: u16, name: &[u8], payload: Payload) -> io::Result<()> {
         if is_checkpoint(name) {
             return Ok(());
         }
         if self.selected.replace(db) != Some(db) {
-            self.writer.select(db)?;
+            self.writer.select(db.into())?;
         }
         let (read_ms, mut fields) = (payload.read_ms.get(), Vec::new());
+        let deadline_ms = payload.state.deadline_ms(read_ms);
         if payload.state.kind(read_ms) == Some(StoredKind::Limit) {
             self.ignored.limits += 1;
             write_limit(name, deadline_ms, &payload.encode(), &mut fields);

@@ -1,4 +1,4 @@
-//! `headcount export`: writes all keys and functions as an RDB file, which Redis loads.
+//! `headcount export`: writes the keys of one moment and the functions as an RDB file.
 
 mod dump_file;
 mod keys;
@@ -8,11 +8,10 @@ pub use dump_file::{remove_partial_rdb, save_rdb};
 
 use crate::cli::ExportOptions;
 use crate::remote::{
-    self, AllKeys, CommandBatch, CommandRunner, KeyPage, ProgressMeter, RemoteError, config_value,
-    grouped, libraries, receive, shown, unexpected,
+    self, ProgressMeter, RemoteError, config_value, grouped, libraries, read_moments, shown,
 };
 use crate::transfer::decode_dump;
-use headcount_client::Reply;
+use headcount_store::is_hidden;
 use keys::{Export, Ignored};
 use rdb_writer::RdbVersion;
 use std::io::{self, BufWriter, IsTerminal, Write};
@@ -33,8 +32,6 @@ pub enum ExportError {
     Terminal,
 }
 
-/// Number of keys that are requested at once.
-const AT_ONCE: usize = 256;
 /// How to load the file. Redis reads it only at its start, and writes its own when it stops.
 const HOW_TO_LOAD: &str = "\
 To load the file: stop Redis, store the file in its `dir` under its `dbfilename` (dump.rdb), and start Redis.
@@ -50,13 +47,19 @@ pub fn export(options: &ExportOptions) -> Result<(), ExportError> {
     if io::stdout().is_terminal() {
         return Err(ExportError::Terminal);
     }
-    let mut all = AllKeys::connect(&options.login)?;
-    let linearizable = config_value(all.runner(), "linearizable-prefix")?.unwrap_or_default();
-    let libraries = libraries(all.runner())?;
+    let mut first = remote::connect(&options.login)?;
+    let linearizable = config_value(&mut first, "linearizable-prefix")?.unwrap_or_default();
+    let libraries = libraries(&mut first)?;
     let out = BufWriter::with_capacity(1 << 20, io::stdout().lock());
     let mut export = Export::begin(out, &libraries, options.field_deadlines)?;
     let mut progress = ProgressMeter::begin(0);
-    let written = write_keys(&mut all, &mut export, &mut progress);
+    let written = read_moments(first, &options.login, |db, name, payload| {
+        progress.show(export.writer.bytes(), export.keys);
+        match u16::try_from(db).ok().filter(|db| !is_hidden(*db)) {
+            Some(db) => Ok::<(), ExportError>(export.key(db, name, decode_dump(payload)?)?),
+            None => Ok(()),
+        }
+    });
     progress.end();
     written?;
     let losses = losses(&export.ignored, &linearizable);
@@ -67,41 +70,6 @@ pub fn export(options: &ExportOptions) -> Result<(), ExportError> {
     export.writer.finish()?;
     // The file is complete even if standard error is closed.
     let _ = write!(io::stderr(), "{summary}\n{losses}{HOW_TO_LOAD}");
-    Ok(())
-}
-
-fn write_keys(
-    all: &mut AllKeys,
-    export: &mut Export<impl Write>,
-    progress: &mut ProgressMeter,
-) -> Result<(), ExportError> {
-    while let Some((KeyPage { db, names }, client)) = all.next_page()? {
-        for names in names.chunks(AT_ONCE) {
-            write_page(client, db, names, export)?;
-            progress.show(export.writer.bytes(), export.keys);
-        }
-    }
-    Ok(())
-}
-
-fn write_page(
-    client: &mut dyn CommandRunner,
-    db: u64,
-    names: &[Vec<u8>],
-    export: &mut Export<impl Write>,
-) -> Result<(), ExportError> {
-    let commands = names.iter().flat_map(|name| [[b"PEXPIRETIME", &name[..]], [b"DUMP", name]]);
-    CommandBatch::from_iter(commands).send(client)?;
-    for name in names {
-        match (receive(client)?, receive(client)?) {
-            (Reply::Integer(deadline_ms), Reply::Bulk(dump)) => {
-                export.key(db, name, u64::try_from(deadline_ms).ok(), decode_dump(&dump)?)?;
-            }
-            // The key was deleted or expired since SCAN returned it.
-            (_, Reply::Null) => {}
-            (_, other) => return Err(unexpected(&other).into()),
-        }
-    }
     Ok(())
 }
 

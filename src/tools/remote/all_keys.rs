@@ -22,8 +22,6 @@ pub(crate) struct AllKeys {
 
 /// Which keys are listed.
 enum ListingScope {
-    /// The keys of the first server, whether or not other node groups have more.
-    Server,
     /// The keys of a cluster in which the first server has all keys.
     Undivided,
     /// The keys of the node groups that had these slots at the start.
@@ -31,29 +29,17 @@ enum ListingScope {
 }
 
 impl AllKeys {
-    /// Lists the keys of one server, whether or not other node groups have more.
-    pub(crate) fn of(runner: impl CommandRunner + 'static) -> AllKeys {
-        let (extent, groups) = (ListingScope::Server, Vec::new());
-        AllKeys { first: Box::new(runner), extent, groups, group: None, pages: None }
-    }
-
     /// Lists the keys of the cluster to which a server belongs. All groups have to accept the
     /// login. Fails if the server cannot be used, or reaches no node of some group.
     pub(crate) fn connect(login: &Login) -> Result<AllKeys, RemoteError> {
-        let mut all = AllKeys::of(connect(login)?);
-        if has_all_keys(&mut *all.first)? {
-            return Ok(AllKeys { extent: ListingScope::Undivided, ..all });
+        let mut first = Box::new(connect(login)?);
+        let (mut extent, mut groups) = (ListingScope::Undivided, Vec::new());
+        if !has_all_keys(&mut *first)? {
+            let primaries = primaries(&mut *first)?;
+            extent = ListingScope::Groups(primaries.values().cloned().collect());
+            groups.extend(primaries.into_iter().map(|(at, slots)| (login_at(login, at), slots)));
         }
-        let primaries = primaries(&mut *all.first)?;
-        all.extent = ListingScope::Groups(primaries.values().cloned().collect());
-        all.groups =
-            primaries.into_iter().map(|(at, slots)| (login_at(login, at), slots)).collect();
-        Ok(all)
-    }
-
-    /// The connection to the server that the user has named.
-    pub(crate) fn runner(&mut self) -> &mut dyn CommandRunner {
-        &mut *self.first
+        Ok(AllKeys { first, extent, groups, group: None, pages: None })
     }
 
     /// Returns the next page, and a connection on which its keys can be read and its database is
@@ -98,7 +84,6 @@ impl AllKeys {
 
     fn check_unmoved(&mut self) -> Result<(), RemoteError> {
         let is_unmoved = match &self.extent {
-            ListingScope::Server => true,
             ListingScope::Undivided => has_all_keys(&mut *self.first)?,
             ListingScope::Groups(before) => {
                 primaries(&mut *self.first)?.values().all(|slots| before.contains(slots))
@@ -110,7 +95,7 @@ impl AllKeys {
 
 /// Returns the login for a node of each group that has slots. Fails if a group has no node that
 /// answers.
-pub(crate) fn group_logins(
+pub(super) fn group_logins(
     runner: &mut dyn CommandRunner,
     login: &Login,
 ) -> Result<Vec<Login>, RemoteError> {

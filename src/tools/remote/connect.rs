@@ -37,7 +37,8 @@ pub(crate) fn connect_for_info(login: &Login) -> Result<Client, RemoteError> {
     Ok(log_in(login, &[b"INFO", b"cluster"])?.0)
 }
 
-/// Verifies that a server is running, serves clients, has joined its cluster, and can write to its disk.
+/// Verifies that a server is running, serves clients, has joined its cluster, and can write to its
+/// disk.
 ///
 /// # Errors
 /// See [`connect`]. A server that refuses writes because its disk fails is an error here, too. One

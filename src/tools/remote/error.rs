@@ -56,6 +56,16 @@ pub enum RemoteError {
         "Slots have moved to another group meanwhile, so keys may be missing. Run this again once all keys have moved"
     )]
     KeysMoved,
+    #[error(
+        "The file would lack the keys of some slots. Either slots have moved meanwhile, or the user may not run INFO and \
+         CLUSTER SLOTS, which name the other groups"
+    )]
+    SlotsMissing,
+    #[error(
+        "The server runs an earlier release, which cannot show its data at one moment. Use the program of that release, \
+         or upgrade the server"
+    )]
+    EarlierRelease,
     #[error("The server says: {0}")]
     Refused(String),
     /// The connection broke. A server that closes a connection does not say why.

@@ -6,17 +6,19 @@ mod command_runner;
 mod connect;
 mod error;
 mod health;
+mod moments;
 mod pipeline;
 mod progress;
 mod scan;
 
-pub(crate) use all_keys::{AllKeys, group_logins, has_all_keys};
+pub(crate) use all_keys::{AllKeys, has_all_keys};
 pub(crate) use command_runner::{CommandRunner, ask, call, config_value, info};
 pub use connect::ping;
 pub(crate) use connect::{connect, connect_for_info, connect_redis};
 pub use error::RemoteError;
 pub(crate) use headcount_node::health::text::grouped;
 pub(crate) use health::overview;
+pub(crate) use moments::{MOMENT_PAUSE, MOMENT_TIMEOUT, read_moment, read_moments};
 pub(crate) use pipeline::{CommandBatch, Pipeline, ask_each, receive};
 pub(crate) use progress::{ProgressMeter, bar};
 pub(crate) use scan::{

@@ -22,7 +22,11 @@ fn fill_buffers(client: &mut Client) {
 
 /// Writes a backup that is held up in the middle of database 0 while `meanwhile` runs.
 fn dump_around(server: &Server, path: &Path, meanwhile: impl FnOnce()) {
-    let mut command = headcount(server, &["dump"]);
+    write_around("dump", server, path, meanwhile);
+}
+
+fn write_around(subcommand: &str, server: &Server, path: &Path, meanwhile: impl FnOnce()) {
+    let mut command = headcount(server, &[subcommand]);
     let mut dump = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().expect("a run");
     let (mut out, mut bytes) = (dump.stdout.take().expect("a pipe"), vec![0]);
     out.read_exact(&mut bytes).expect("the start of the backup");
@@ -82,6 +86,50 @@ fn a_backup_of_a_server_in_memory_has_no_later_write() {
 #[test]
 fn a_backup_of_a_server_with_a_log_has_no_later_write() {
     later_writes_are_left_out(&["--appendonly", "yes"]);
+}
+
+/// Returns a new server with the keys of an RDB file.
+fn imported(path: &Path) -> Server {
+    let target = start_with_log();
+    let output = headcount(&target, &["import"]).arg(path).output().expect("the program to run");
+    assert!(output.status.success(), "{}", output_text(&output));
+    target
+}
+
+#[test]
+fn an_export_has_no_later_write() {
+    let (server, folder) = (start_with_log(), TempDir::new().expect("a folder"));
+    let client = &mut server.connect();
+    fill_buffers(client);
+    run_all(client, &format!("{KEYS}, SELECT 1, {KEYS}"));
+    let before = digest(&server);
+    write_around("export", &server, &backup(&folder), || {
+        run_all(client, &format!("SELECT 0, {WRITES}, SELECT 1, {WRITES}"));
+    });
+    assert_eq!(digest(&imported(&backup(&folder))), before);
+}
+
+#[test]
+fn the_rdb_file_of_a_snapshot_has_each_renamed_key_once() {
+    let (server, is_saved) = (start_with_log(), AtomicBool::new(false));
+    let mut client = server.connect();
+    fill_buffers(&mut client);
+    run_all(&mut client, "SET job:# a");
+    std::thread::scope(|scope| {
+        scope.spawn(|| {
+            while !is_saved.load(Ordering::Relaxed) {
+                run_all(&mut client, "RENAME job:# running:#, RENAME running:# job:#");
+            }
+        });
+        let reply = ask(&mut server.connect(), "SAVE");
+        is_saved.store(true, Ordering::Relaxed);
+        assert_eq!(reply, "OK");
+    });
+    let imported = imported(&server.path("dump.rdb"));
+    let target = &mut imported.connect();
+    for job in 0..100 {
+        assert_eq!(ask(target, &format!("EXISTS job:{job} running:{job}")), "(integer) 1");
+    }
 }
 
 #[test]
