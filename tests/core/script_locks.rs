@@ -228,6 +228,23 @@ fn drains_beside_a_script_tell_all_but_what_it_holds() {
     assert_eq!(text(b"single"), counted);
 }
 
+/// A reply may leave beside a script only if the script holds no earlier write back.
+#[test]
+fn a_drain_beside_a_script_tells_whether_it_has_all_other_writes() {
+    let (keyspace, key) = (keyspace(), KeyRef::new(1, b"held"));
+    for has_earlier_write in [false, true] {
+        let mut script =
+            keyspace.try_open(Scope::Script, Mode::Exclusive, START_MS).expect("no other script");
+        script.lock(key);
+        script.set_string(key, b"x", Deadline::Clear);
+        let other = KeyRef::new(0, b"other");
+        keyspace.open(other, Mode::Exclusive, START_MS).set_string(other, b"x", Deadline::Clear);
+        assert!(!keyspace.is_drained_beside_script());
+        keyspace.drain_extent(DrainExtent::BesideScript, START_MS, &mut |_| {});
+        assert_eq!(keyspace.is_drained_beside_script(), !has_earlier_write);
+    }
+}
+
 /// What a script writes during a drain beside it has to be drained together later, like all that
 /// it writes.
 #[test]

@@ -264,16 +264,17 @@ fn start_with_log(dir: &TempDir) -> Server {
     Server::headcount(&["--appendonly", "yes", "--dir", dir.path().to_str().expect("a path")])
 }
 
-/// Writes that are acknowledged while a script runs are on disk a second later. What the script has
-/// written so far is not.
+/// Writes that are acknowledged while a script runs survive a kill. What the script has written so
+/// far does not.
 #[test]
 fn a_script_that_runs_on_does_not_keep_others_from_the_disk() {
     let (dir, server, _script) = count_beside_a_script(40, 600_000);
     std::thread::sleep(Duration::from_millis(2_500));
+    assert_eq!(call(&mut server.connect_early(), "INCR counted"), "(integer) 41");
     server.signal(Signal::KILL);
     let server = start_with_log(&dir);
     let mut client = server.connect();
-    assert_eq!(call(&mut client, "GET counted"), "\"40\"");
+    assert_eq!(call(&mut client, "GET counted"), "\"41\"");
     assert_eq!(call(&mut client, "SELECT 1"), "OK");
     assert_eq!(call(&mut client, "GET half"), "(nil)");
 }

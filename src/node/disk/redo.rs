@@ -6,7 +6,7 @@
 
 use super::Disk;
 use headcount_log::{MappedFile, RedoWriter};
-use headcount_store::Keyspace;
+use headcount_store::{DrainExtent, Keyspace};
 use parking_lot::Mutex;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
@@ -52,18 +52,18 @@ impl Disk {
     fn write_redo(&self, keyspace: &Keyspace, wrote: u64) -> bool {
         let (cluster, redo) = (&self.cluster, &self.redo);
         let wait = if redo.is_held_up.load(Relaxed) { Duration::ZERO } else { LOCK_WAIT };
-        let locks = keyspace.locks.block_scripts_for(wait).and_then(|no_script| {
-            let engine = cluster.engine.try_lock().or_else(|| cluster.engine.try_lock_for(wait))?;
-            Some((engine, no_script))
-        });
-        redo.is_held_up.store(locks.is_none(), Relaxed);
-        let Some((mut engine, _no_script)) = locks else { return false };
+        let no_script = keyspace.locks.block_scripts_for(wait);
+        let engine = cluster.engine.try_lock().or_else(|| cluster.engine.try_lock_for(wait));
+        redo.is_held_up.store(no_script.is_none() || engine.is_none(), Relaxed);
+        let Some(mut engine) = engine else { return false };
         // Another serving thread may have copied these writes meanwhile.
         if cluster.progress.written() >= wrote {
             return true;
         }
         let Some(writer) = &mut *redo.writer.lock() else { return false };
-        let is_kept = engine.persistence().write_redo(keyspace, writer, cluster.now());
+        let extent =
+            if no_script.is_some() { DrainExtent::Whole } else { DrainExtent::BesideScript };
+        let is_kept = engine.persistence().write_redo(keyspace, extent, writer, cluster.now());
         if writer.used_bytes() >= WRITE_AT_BYTES {
             self.request_write();
         }

@@ -49,6 +49,8 @@ pub struct LockManager {
     runs_script: AtomicBool,
     /// Held by a drain that runs while a script does, and by a script while it releases its keys.
     releasing: Mutex<()>,
+    /// The lock numbers of the shards that the running script holds, and found without dirty keys.
+    pub(crate) found_clean: Mutex<Vec<u32>>,
     /// The multi-key lock: held shared by commands on several keys; exclusively while their writes
     /// are drained together, and while states that arrived together from a peer are merged.
     multi_key: RwLock<()>,

@@ -69,27 +69,28 @@ impl<'k> Guards<'k> {
     }
 
     /// Locks one more shard exclusively, for a scope that holds the script lock exclusively. The
-    /// order does not matter then, because no other scope waits for a second shard.
-    pub(crate) fn add(&mut self, keyspace: &'k Keyspace, lock: u32) {
+    /// order does not matter then, because no other scope waits for a second shard. Returns false
+    /// if the shard was held already.
+    pub(crate) fn add(&mut self, keyspace: &'k Keyspace, lock: u32) -> bool {
         let held = match self {
             // Most scripts touch one shard.
             Guards::Many(held) if held.is_empty() => {
                 *self = Guards::One(lock, Guard::Exclusive(keyspace.shard(lock).write()));
-                return;
+                return true;
             }
             Guards::Many(held) => held,
-            Guards::One(only, _) if *only == lock => return,
+            Guards::One(only, _) if *only == lock => return false,
             Guards::One(..) => {
                 let Guards::One(only, guard) = std::mem::replace(self, Guards::none()) else {
-                    return;
+                    return false;
                 };
                 *self = Guards::Many(vec![(only, guard)]);
                 return self.add(keyspace, lock);
             }
         };
-        if let Err(at) = held.binary_search_by_key(&lock, |(lock, _)| *lock) {
-            held.insert(at, (lock, Guard::Exclusive(keyspace.shard(lock).write())));
-        }
+        let Err(at) = held.binary_search_by_key(&lock, |(lock, _)| *lock) else { return false };
+        held.insert(at, (lock, Guard::Exclusive(keyspace.shard(lock).write())));
+        true
     }
 
     /// The shard with this lock number, if it is held.

@@ -311,20 +311,32 @@ impl Keys<'_> {
     }
 
     fn lock_key(&mut self, key: KeyRef<'_>) {
-        self.guards.add(self.keyspace, self.keyspace.lock_of(key));
+        self.lock_shard(self.keyspace.lock_of(key));
         self.purge_opened(key);
     }
 
     /// Locks more shards exclusively, in any order. The caller makes sure that no other thread
     /// waits for a second shard meanwhile.
     pub(crate) fn lock_shards(&mut self, locks: impl Iterator<Item = u32>) {
-        locks.for_each(|lock| self.guards.add(self.keyspace, lock));
+        locks.for_each(|lock| self.lock_shard(lock));
+    }
+
+    fn lock_shard(&mut self, lock: u32) {
+        let keyspace = self.keyspace;
+        if self.guards.add(keyspace, lock)
+            && self.is_of_script()
+            && keyspace.history.tracks_changes()
+            && !keyspace.is_dirty(lock)
+        {
+            keyspace.locks.found_clean.lock().push(lock);
+        }
     }
 
     /// Releases the keys of a script that has ended.
     pub(crate) fn release_script(&mut self) {
         let keyspace = self.keyspace;
         let _no_drain = keyspace.history.tracks_changes().then(|| keyspace.locks.lock_release());
+        keyspace.locks.found_clean.lock().clear();
         self.guards.release();
         keyspace.locks.end_script();
     }

@@ -6,6 +6,7 @@
 //! the shard.
 
 use super::keyspace::Keyspace;
+use super::lock_number;
 use super::shard_count::{SHARDS_MAX, shard_count};
 use crate::forms::{DIRTY, Entry, GROUPED, PARTLY_DIRTY};
 use crate::locks::sync::{AtomicU64, Mutex, Ordering};
@@ -124,6 +125,10 @@ impl DirtyShards {
         self.0[shard / 64].fetch_and(!(1 << (shard % 64)), Ordering::SeqCst);
     }
 
+    fn contains(&self, shard: usize) -> bool {
+        self.0[shard / 64].load(Ordering::SeqCst) >> (shard % 64) & 1 != 0
+    }
+
     pub(crate) fn any(&self) -> bool {
         self.0.iter().any(|word| word.load(Ordering::SeqCst) != 0)
     }
@@ -135,7 +140,9 @@ impl DirtyShards {
 
     /// As [`DirtyShards::iter`], and clears their bits.
     pub(crate) fn take(&self) -> impl Iterator<Item = usize> {
-        self.0.iter().enumerate().flat_map(|(at, word)| bits(at, word.swap(0, Ordering::SeqCst)))
+        // A drain before a reply finds few shards, and a swap takes much longer than a load.
+        let words = self.0.iter().enumerate().filter(|(_, word)| word.load(Ordering::SeqCst) != 0);
+        words.flat_map(|(at, word)| bits(at, word.swap(0, Ordering::SeqCst)))
     }
 }
 
@@ -197,6 +204,22 @@ impl Keyspace {
             database.dirty.raise(shard);
             self.written.raise();
         }
+    }
+
+    /// Whether a shard has changes that wait to be drained.
+    pub(crate) fn is_dirty(&self, lock: u32) -> bool {
+        let (db, shard) = (lock as usize / shard_count(), lock as usize % shard_count());
+        self.database(db).is_some_and(|database| database.dirty.contains(shard))
+    }
+
+    /// Whether all changes that wait to be drained are those of the running script.
+    pub fn is_drained_beside_script(&self) -> bool {
+        let mut found_clean = self.locks.found_clean.lock();
+        found_clean.sort_unstable();
+        let mut dirty = self.all_databases().flat_map(|(db, database)| {
+            database.dirty.iter().map(move |shard| lock_number(db, shard as u32))
+        });
+        dirty.all(|lock| found_clean.binary_search(&lock).is_ok()) && !self.popped.has_any()
     }
 
     /// Whether any changes wait to be drained.

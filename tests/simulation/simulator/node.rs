@@ -11,7 +11,7 @@ use headcount_base::planted::{self, Bug};
 use headcount_base::{MonoMs, Replica, UnixMs};
 use headcount_log::LogIdentity;
 use headcount_replication::{Now, PageSize, Place, ReplicationEngine, ReplicationSettings};
-use headcount_store::{ChangeHistory, Keyspace};
+use headcount_store::{ChangeHistory, DrainExtent, Keyspace};
 
 /// Unix time at which runs begin, in milliseconds.
 pub const START_MS: u64 = 1_700_000_000_000;
@@ -259,7 +259,7 @@ impl Process {
         let Some(log) = self.log.as_mut().filter(|_| self.keeps_log) else { return };
         let Some(redo) = &mut log.redo else { return };
         let wrote = self.engine.handles().progress.ticket();
-        if self.engine.persistence().write_redo(&self.keyspace, redo, now) {
+        if self.engine.persistence().write_redo(&self.keyspace, DrainExtent::Whole, redo, now) {
             self.acknowledged = wrote;
         }
         log.write_back();

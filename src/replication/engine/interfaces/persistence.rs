@@ -61,29 +61,33 @@ impl Persistence<'_> {
         Some(record_group)
     }
 
-    /// Drains all writes into the open batch, and copies that batch and the journal's records to
-    /// the redo file. Returns whether the writes now survive the end of the process. The caller
-    /// blocks scripts, and has passed each record group to [`RecordGroup::close_in`].
+    /// Drains the store into the open batch, and copies that batch and the journal's records to the
+    /// redo file. Returns whether all writes, except those of a running script, now survive the end
+    /// of the process. The caller has passed each record group to [`RecordGroup::close_in`].
     #[must_use]
     pub fn write_redo<M: DerefMut<Target = [u8]>>(
         &mut self,
         keyspace: &Keyspace,
+        extent: DrainExtent,
         redo: &mut RedoWriter<M>,
         now: Now,
     ) -> bool {
-        let engine = &mut *self.engine;
-        if engine.durability().is_under_back_pressure() || !engine.durability().logs_all() {
+        let (engine, is_whole) = (&mut *self.engine, extent == DrainExtent::Whole);
+        if engine.durability().is_under_back_pressure()
+            || !engine.durability().logs_all()
+            || !is_whole && engine.is_next_batch_named
+        {
             return false;
         }
         let drain = engine.progress.begin();
-        engine.drain_to_open_batch(keyspace, DrainExtent::Whole, now);
+        engine.drain_to_open_batch(keyspace, extent, now);
         let open = engine.outbound.open_batch();
         let (node, id) = (engine.settings().node, engine.outbound.appended() + 1);
         let is_kept = engine.journal.as_ref().is_some_and(|it| it.keep_in(redo, node, id, open));
-        if is_kept {
+        if is_kept && is_whole {
             engine.progress.set_written(drain);
         }
-        is_kept
+        is_kept && (is_whole || keyspace.is_drained_beside_script())
     }
 
     /// Lets the next boot continue in the current epoch. Call this at a shutdown, when no client
