@@ -56,9 +56,15 @@ impl DiskThread {
         }
         let disk = Arc::new(Disk::without_files(cluster));
         disk.cluster.engine.lock().persistence().begin_journal(wall_ms());
+        // The caller holds the script lock, so a running script is the caller's own transaction.
+        let is_in_transaction = node.keyspace.locks.runs_script();
         let work = begin(node, &disk, &files).and_then(|work| {
-            let shared = disk.clone();
+            let (own, shared) = (node.clone(), disk.clone());
             let work = move || {
+                if is_in_transaction {
+                    let _after_transaction = own.keyspace.locks.block_scripts();
+                    attach(&own, shared.clone());
+                }
                 // The directory stays locked for as long as the thread runs.
                 let _files = files;
                 work_on(work, &shared)
@@ -67,8 +73,9 @@ impl DiskThread {
         });
         match work {
             Ok(keeper) => {
-                node.keyspace.converter().keep_from_now(unix_ms());
-                node.set_disk(disk);
+                if !is_in_transaction {
+                    attach(node, disk);
+                }
                 Ok(keeper)
             }
             Err(why) => {
@@ -104,6 +111,12 @@ impl DiskThread {
         self.disk.end();
         self.thread.join().unwrap_or(false)
     }
+}
+
+/// Makes a running node track its changes for `disk`. The caller blocks scripts, and holds no key.
+fn attach(node: &Node, disk: Arc<Disk>) {
+    node.keyspace.converter().keep_from_now(unix_ms());
+    node.set_disk(disk);
 }
 
 /// Runs the writer until the node ends; returns whether all data that must be on disk is there.

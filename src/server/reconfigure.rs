@@ -57,12 +57,9 @@ impl<F: Fn(&LogOutput) + Send + Sync> Reconfigure for Server<F> {
     fn start_persistence(&self, config: &Config) -> Result<(), String> {
         let Some(node) = self.node.upgrade() else { return Ok(()) };
         let mut disk_thread = self.disk_thread.lock();
-        let files = DataFiles::open(config).map_err(|error| error.to_string())?;
-        if let Some(files) = files.filter(|_| disk_thread.is_none()) {
-            // The caller holds the script lock, so a running script is its own transaction.
-            if node.keyspace.locks.runs_script() {
-                return Err("persistence cannot be turned on inside a transaction".to_owned());
-            }
+        if disk_thread.is_none()
+            && let Some(files) = DataFiles::open(config).map_err(|error| error.to_string())?
+        {
             let alone = || Arc::new(make_standalone_cluster(config, node.keyspace.me()));
             let cluster = node.cluster.clone().unwrap_or_else(alone);
             let begun = DiskThread::begin(&node, cluster, files);

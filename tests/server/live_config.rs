@@ -407,4 +407,7 @@ fn a_transaction_can_enable_the_log() {
         assert_eq!(call(&mut client, queued), "QUEUED");
     }
     assert_eq!(call(&mut client, &["EXEC"]), "1) OK\n2) OK\n3) (integer) 2");
+    eventually("the log has the transaction", || {
+        call(&mut client, &["WAITAOF", "1", "0", "100"]) == "1) (integer) 1\n2) (integer) 0"
+    });
 }
