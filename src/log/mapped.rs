@@ -4,8 +4,7 @@
 use super::directory::Directory;
 use super::redo::REDO_FILE;
 use super::storage::Storage;
-use rustix::fs::{FallocateFlags, fallocate};
-use std::io;
+use std::io::{self, Read};
 
 /// The memory of a redo file. What is stored there is in the kernel's page cache at once.
 pub type MappedFile = memmap2::MmapMut;
@@ -23,9 +22,9 @@ impl Directory {
     /// Creates a redo file that holds this many zeros, and maps it. The caller has locked the
     /// directory.
     pub fn create_redo(&self, bytes: u64) -> io::Result<MappedFile> {
-        let file = self.create(REDO_FILE)?;
+        let mut file = self.create(REDO_FILE)?;
         // A store to a page for which the disk has no room would end the process with SIGBUS.
-        fallocate(&file, FallocateFlags::empty(), 0, bytes)?;
+        io::copy(&mut io::repeat(0).take(bytes), &mut file)?;
         // SAFETY: the file was just created in a directory that this process has locked, so nothing
         // else changes or truncates it while it is mapped.
         unsafe { MappedFile::map_mut(&file) }

@@ -155,8 +155,8 @@ impl DrainProgress {
         self.is_awaited.swap(false, Ordering::SeqCst)
     }
 
-    /// Records that the caller waits until peers have its writes on disk. The next tick asks them to
-    /// sync at once.
+    /// Records that the caller waits until peers have its writes on disk. The next tick asks them
+    /// to sync at once.
     pub fn note_disks_awaited(&self) {
         self.are_disks_awaited.store(true, Ordering::SeqCst);
     }

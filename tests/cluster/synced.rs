@@ -227,7 +227,7 @@ fn http_reads_take_a_timeout() {
     }
 }
 
-#[needs("release")]
+#[needs("release-before-synced")]
 #[test]
 fn a_node_of_an_earlier_release_is_named_until_it_is_upgraded() {
     let mut cluster = Cluster::planned(&[]);

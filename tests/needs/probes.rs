@@ -20,5 +20,6 @@ const PROBES: &[(&str, &str)] = &[
     ("release-before-groups", "release_has port && ! release_has cluster-group"),
     ("release-with-groups", "release_has cluster-group"),
     ("release-with-sessions", "release_has cluster-group && ! release_has primary-prefix"),
+    ("release-before-synced", "release_has port && ! release_has cluster-region"),
     ("release-with-primary", "release_has primary-prefix"),
 ];

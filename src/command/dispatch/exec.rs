@@ -232,9 +232,9 @@ impl<'b> Batch<'b, '_> {
     }
 }
 
-/// Locks the keys of the queued requests and the watched keys, in one order. All locks are exclusive, so
-/// that nobody sees a write of the transaction before its last command has run. The keys may turn
-/// out to be contended, as with [`Keyspace::try_open_once`].
+/// Locks the keys of the queued requests and the watched keys, in one order. All locks are
+/// exclusive, so that nobody sees a write of the transaction before its last command has run. The
+/// keys may turn out to be contended, as with [`Keyspace::try_open_once`].
 fn open<'k>(
     keyspace: &'k Keyspace,
     queue: &Queue,

@@ -87,6 +87,7 @@ pub(crate) const TABLE: &[Metric] = &[
     gauge("events_wait_seconds", "headcount_events_wait_seconds", "Time for which events have been waiting to be recorded."),
     gauge("recording_memory", "headcount_recording_memory_bytes", "Memory that events and history take."),
     gauge("loading", "headcount_loading", "1 while the data is loaded."),
+    gauge("isolated", "headcount_cluster_isolated", "1 while this new node has the data of no other node."),
     gauge("rdb_changes_since_last_save", "headcount_changes_since_snapshot", "Writes since the last snapshot."),
     gauge("rdb_last_save_time", "headcount_snapshot_last_timestamp_seconds", "When the last snapshot was taken."),
     gauge("rdb_last_bgsave_status", "headcount_snapshot_last_success", "1 if the last snapshot succeeded."),

@@ -5,8 +5,6 @@
 mod answer;
 mod client;
 mod deferred_roots;
-#[cfg(test)]
-mod large_key_tests;
 mod listing;
 mod peer_sync;
 mod recent_merges;

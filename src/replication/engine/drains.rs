@@ -1,9 +1,9 @@
 //! Drains the store into the open batch, and closes that batch.
 //!
 //! Drained writes are in no version vector until their batch is closed, just like undrained ones.
-//! But they no longer follow the store: they lack what is merged or dropped later. So the open batch
-//! is closed before a version report (R2), before a record group, before another batch, and before
-//! the keys that other groups get are chosen again.
+//! But they no longer follow the store: they lack what is merged or dropped later. So the open
+//! batch is closed before a version report (R2), before a record group, before another batch, and
+//! before the keys that other groups get are chosen again.
 
 use super::ReplicationEngine;
 use crate::absence::window_bytes;

@@ -33,6 +33,8 @@ mod housekeeping;
 mod identity;
 mod incoming;
 mod interfaces;
+#[cfg(test)]
+mod large_key_tests;
 mod members;
 mod moves;
 mod packets;

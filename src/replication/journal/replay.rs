@@ -91,6 +91,17 @@ enum BatchOrigin {
     OwnOpen,
 }
 
+impl BatchOrigin {
+    /// The origin of the batch in a record of this kind.
+    fn of(kind: u8) -> BatchOrigin {
+        match kind & !COMPRESSED {
+            BATCH => BatchOrigin::Peer,
+            OPEN_BATCH => BatchOrigin::OwnOpen,
+            _ => BatchOrigin::Own,
+        }
+    }
+}
+
 impl RecordStates<'_> {
     pub fn states(&self) -> EncodedStates<'_> {
         EncodedStates {
@@ -196,9 +207,7 @@ impl JournalReplay {
         }
         let payload = decompressed(kind, payload)?;
         Ok(match kind & !(COMPRESSED | OWN) {
-            BATCH if kind & OWN == 0 => ReplayStep::Merge(self.batch(BatchOrigin::Peer, payload)?),
-            BATCH => ReplayStep::Merge(self.batch(BatchOrigin::Own, payload)?),
-            OPEN_BATCH => ReplayStep::Merge(self.batch(BatchOrigin::OwnOpen, payload)?),
+            BATCH | OPEN_BATCH => ReplayStep::Merge(self.batch(BatchOrigin::of(kind), payload)?),
             STATES => {
                 let (head, EncodedStates { bytes, count }) = batch::split_answer(&payload)?;
                 self.replica_state().note_states(&head.may);

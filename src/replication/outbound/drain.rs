@@ -1,8 +1,8 @@
 //! Drains the store into batches of this node's batch log.
 //!
-//! A drain adds to the *open batch*, which enters the batch log when it is closed. A node with a log
-//! drains before its replies, and closes the batch only at the next tick, so that peers do not get a
-//! batch for each reply.
+//! A drain adds to the *open batch*, which enters the batch log when it is closed. A node with a
+//! log drains before its replies, and closes the batch only at the next tick, so that peers do not
+//! get a batch for each reply.
 
 use super::Outbound;
 use super::baselines::Baselines;

@@ -17,8 +17,8 @@ const UNREAD_MAX_BYTES: usize = 256 << 20;
 
 impl Connection<'_> {
     /// Holds the replies of the last batch back until the thread's other connections have executed
-    /// their input. So a burst of writes follows a burst of reads, a client with many connections is
-    /// woken once, and all share one copy to the redo file.
+    /// their input. So a burst of writes follows a burst of reads, a client with many connections
+    /// is woken once, and all share one copy to the redo file.
     pub(super) async fn let_others_execute(&mut self) {
         let held = self.shared.io_buffers.borrow_mut().replies.hold_back();
         if let Some(held) = held {

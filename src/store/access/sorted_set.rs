@@ -53,8 +53,8 @@ impl Keys<'_> {
         self.edit_members(key, missing, edit)
     }
 
-    /// ZUNIONSTORE and similar commands: replaces the key by a sorted set of these members with their
-    /// deadlines, or deletes it if there are none. Returns whether the key existed.
+    /// ZUNIONSTORE and similar commands: replaces the key by a sorted set of these members with
+    /// their deadlines, or deletes it if there are none. Returns whether the key existed.
     pub fn replace_sorted<'m>(
         &mut self,
         key: KeyRef<'_>,

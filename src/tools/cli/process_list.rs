@@ -95,7 +95,7 @@ mod tests {
             ("--RequirePass=abc|--cluster-secret abc", "--RequirePass=***|--cluster-secret ***"),
             ("--requirepass|--x|--requirepass-file|f", "--requirepass|***|--requirepass-file|f"),
             ("--user|ann|-@all|>abc|--hz|9", "--user|***|*****|****|--hz|9"),
-            ("--user ann|>abc|--'masterauth' a", "--user ***|****|--'masterauth***"),
+            ("--user ann|>abc|--'masterauth' a", "--user ***|****|--'masterauth'**"),
             ("--hz 9\ntls-key-file-pass abc", "--hz 9\ntls-key-file-pass ***"),
             ("dump|-a|abc|-p|1|--pass=--x|-a=b|f", "dump|-a|***|-p|1|--pass=***|-a=*|f"),
             ("follow|redis://:a@b@host:1|redis://host", "follow|redis://****@host:1|redis://host"),

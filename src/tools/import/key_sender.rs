@@ -274,7 +274,8 @@ impl<'l> KeySender<'l> {
         Ok(())
     }
 
-    /// Drops the current batch, and counts those of its keys that an import would refuse to replace.
+    /// Drops the current batch, and counts those of its keys that an import would refuse to
+    /// replace.
     fn count_existing(&mut self) -> Result<(), ImportError> {
         let batch = mem::take(&mut self.pipeline.filling);
         if self.existing != ExistingKeys::Refuse {

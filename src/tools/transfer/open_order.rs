@@ -12,8 +12,8 @@ const MIXED_SCORES: &str =
 const EQUAL_DISTANCES: &str =
     "Redis may have chosen other members, because COUNT ends between two at the same distance";
 
-/// Fails with the reason if the command, whose `name` is in lower case, is such a one on the present
-/// data of `copy`.
+/// Fails with the reason if the command, whose `name` is in lower case, is such a one on the
+/// present data of `copy`.
 pub(super) fn check(copy: &mut LocalClient, name: &str, args: Args<'_>) -> Result<(), String> {
     let has_option = |word: &[u8]| args.iter().skip(5).any(|it| it.eq_ignore_ascii_case(word));
     let reason = match name {
@@ -37,8 +37,8 @@ fn has_mixed_scores(copy: &LocalClient, name: Option<&[u8]>) -> bool {
     set.len() > 1 && score(0) != score(set.len() - 1)
 }
 
-/// Repeats a search by location as a read with one more result, and returns whether the last two are
-/// equally far. Returns `None` if the search has no COUNT, or does not reach it.
+/// Repeats a search by location as a read with one more result, and returns whether the last two
+/// are equally far. Returns `None` if the search has no COUNT, or does not reach it.
 fn ends_in_tie(copy: &mut LocalClient, name: &str, args: Args<'_>) -> Option<bool> {
     // The read, and the number of arguments of `args` that precede its key and its options.
     let (read, key_at, options_at): (&[u8], _, _) = match name {

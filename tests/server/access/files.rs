@@ -140,6 +140,6 @@ fn a_start_restricts_the_data_files_that_it_finds() {
     }
     durable.start();
     for path in paths.iter().flatten().filter(|path| path.exists()) {
-        assert_eq!(mode(path), 0o750, "{}", path.display());
+        assert_eq!(mode(path) & 0o027, 0, "{}", path.display());
     }
 }

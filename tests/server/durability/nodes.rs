@@ -124,7 +124,8 @@ fn connected(appendfsync: &str) -> (Vec<DurableServer>, Client) {
     (nodes, client)
 }
 
-/// Increments a counter, and returns what WAITAOF says of this node's disk and of both peers' disks.
+/// Increments a counter, and returns what WAITAOF says of this node's disk and of both peers'
+/// disks.
 fn count_and_wait(client: &mut Client, timeout_ms: u128) -> Reply {
     assert!(count(client));
     client.call(&["WAITAOF", "1", "2", &timeout_ms.to_string()]).expect("WAITAOF")
