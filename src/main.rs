@@ -98,6 +98,7 @@ fn serve(mut config: Config, file: Option<PathBuf>) -> Result<(), Box<dyn Error>
     let started_in = std::env::current_dir()?;
     enter_folder(&mut config)?;
     let change_log = headcount_server::logging::start(&config)?;
+    config.log.file.as_deref().into_iter().for_each(headcount_system::keep_private);
     let has_log_file = config.log.file.is_some();
     run_node(config, file, &started_in, change_log).inspect_err(|error| {
         // A daemon or service with a log file has no standard error that anybody reads.

@@ -15,17 +15,17 @@ pub struct RefusedLine {
     pub reason: String,
 }
 
-/// Pairs of directives of which the first has no effect unless the second is also set. They cause
-/// only warnings, because no safety depends on them.
-const DEPENDENT: &[(&str, &str)] = &[
-    ("bind-source-addr", "cluster-port"),
-    ("cluster-announce", "cluster-port"),
-    ("cluster-group", "cluster-port"),
-    ("cluster-node-id", "cluster-port"),
-    ("cluster-secret", "cluster-port"),
-    ("linearizable-voters", "linearizable-prefix"),
-    ("tls-cert-file", "tls-port"),
-    ("unixsocketperm", "unixsocket"),
+/// Directives that have no effect unless one of some others is also set. They cause only warnings,
+/// because no safety depends on them.
+const DEPENDENT: &[(&str, &[&str])] = &[
+    ("bind-source-addr", &["cluster-port"]),
+    ("cluster-announce", &["cluster-port"]),
+    ("cluster-group", &["cluster-port"]),
+    ("cluster-node-id", &["cluster-port"]),
+    ("cluster-secret", &["cluster-port"]),
+    ("linearizable-voters", &["linearizable-prefix"]),
+    ("tls-cert-file", &["tls-port", "tls-cluster", "http-tls-port"]),
+    ("unixsocketperm", &["unixsocket"]),
 ];
 
 impl Config {
@@ -59,9 +59,10 @@ impl Config {
         let is_set = |name: &str| {
             table::find(name.as_bytes()).is_some_and(|directive| !directive.is_default(self))
         };
-        let in_vain = DEPENDENT.iter().filter(|(name, needed)| is_set(name) && !is_set(needed));
+        let is_used = |needed: &[&str]| needed.iter().any(|name| is_set(name));
+        let in_vain = DEPENDENT.iter().filter(|(name, needed)| is_set(name) && !is_used(needed));
         let mut warnings: Vec<String> = in_vain
-            .map(|(name, needed)| format!("{name} has no effect without {needed}"))
+            .map(|(name, needed)| format!("{name} has no effect without {}", needed[0]))
             .collect();
         warnings.extend(loaded_modules(self).into_iter().map(|module| {
             format!("loadmodule {module}: modules cannot be loaded, so their commands are missing")

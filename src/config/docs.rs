@@ -100,7 +100,8 @@ looks for these mistakes:
 
 const WITHOUT_EFFECT_HEAD: &str = "\
 So that existing configuration files work, Headcount accepts these directives of Redis and Valkey. CONFIG GET returns their
-values, but they have no effect. With their defaults:
+values, but they have no effect. A value that asks for a safety which the node would not give stops the start: in a cluster,
+`replica-serve-stale-data no` does, for example. With their defaults:
 ";
 
 /// Returns the text of docs/reference/configuration.md, which describes every directive.

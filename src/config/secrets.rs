@@ -42,7 +42,7 @@ impl Secret {
     }
 
     /// Takes the secret from the contents of its file, which is known by `path` from now on. The
-    /// encoding and the line ends that an editor has chosen make no difference.
+    /// encoding, the line ends and blanks around the secret make no difference.
     ///
     /// # Errors
     /// Fails unless the file has one line. An empty file must not turn the secret off.
@@ -53,10 +53,9 @@ impl Secret {
         file: Vec<u8>,
     ) -> Result<(), &'static str> {
         let text = plain_text(file);
-        let mut lines = text.split(|byte| b"\r\n".contains(byte)).filter(|line| !line.is_empty());
-        let line = lines.next().filter(|line| !line.trim_ascii().is_empty());
-        let line = line.ok_or("the file is empty")?;
-        if lines.next().is_some() {
+        let line =
+            Some(text.trim_ascii()).filter(|it| !it.is_empty()).ok_or("the file is empty")?;
+        if line.iter().any(|byte| b"\r\n".contains(byte)) {
             return Err("the file has more than one line");
         }
         self.set(config, line).map_err(|_| "the file must have text (UTF-8)")?;

@@ -29,6 +29,7 @@ pub struct TlsSettings {
     pub prefer_server_ciphers: bool,
     /// Whether clients may resume their sessions.
     pub session_caching: bool,
+    pub session_timeout_s: u32,
 }
 
 /// A certificate and its private key.
@@ -57,6 +58,7 @@ impl Default for TlsSettings {
             ciphers: String::new(),
             prefer_server_ciphers: false,
             session_caching: true,
+            session_timeout_s: 300,
         }
     }
 }

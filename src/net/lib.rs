@@ -12,6 +12,7 @@ mod pem;
 mod private_keys;
 mod stream;
 pub mod tcp;
+mod tickets;
 mod tls;
 mod verifier;
 

@@ -7,6 +7,7 @@ use super::ciphers;
 use super::client_tls::provider;
 use super::identity::TlsIdentity;
 use super::verifier::{ClientVerifier, ExpectedNames, ServerVerifier};
+use crate::tickets::TimedTickets;
 use headcount_config::{Config, TlsAuthClients, TlsCluster, TlsFiles, TlsSettings};
 use parking_lot::RwLock;
 use rustls::crypto::{CryptoProvider, aws_lc_rs};
@@ -236,10 +237,10 @@ impl Terms<'_> {
         };
         let mut config = builder.with_cert_resolver(own.presented.clone());
         config.ignore_client_order = self.settings.prefer_server_ciphers;
+        // Stored sessions would have no timeout, so only tickets resume one.
+        config.session_storage = Arc::new(NoServerSessionStorage {});
         if self.settings.session_caching {
-            config.ticketer = aws_lc_rs::Ticketer::new()?;
-        } else {
-            config.session_storage = Arc::new(NoServerSessionStorage {});
+            config.ticketer = Arc::new(TimedTickets::new(self.settings.session_timeout_s)?);
         }
         Ok(Arc::new(config))
     }

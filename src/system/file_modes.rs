@@ -29,8 +29,10 @@ pub fn mode_by_inherited_umask(mode: u32) -> Option<u32> {
 /// Restricts a file or directory like a new one, if it exists: it may have been copied here, or
 /// written with another umask.
 pub fn keep_private(path: &Path) {
-    let mode = stat(path).map(|file| Mode::from_raw_mode(file.st_mode));
-    if let Some(mode) = mode.ok().filter(|mode| mode.intersects(WITHHELD)) {
+    let Ok(file) = stat(path) else { return };
+    let (kind, mode) = (FileType::from_raw_mode(file.st_mode), Mode::from_raw_mode(file.st_mode));
+    // A log file may be a device, such as /dev/null.
+    if matches!(kind, FileType::RegularFile | FileType::Directory) && mode.intersects(WITHHELD) {
         // This fails for the file of another user, whose choice its mode is.
         let _ = chmod(path, mode - WITHHELD);
     }

@@ -334,7 +334,7 @@ tls-prefer-server-ciphers: switch
 tls-protocols: string
 tls-replication: inert
 tls-session-cache-size: inert
-tls-session-cache-timeout: inert
+tls-session-cache-timeout: number
 tls-session-caching: switch
 tracking-table-max-keys: number
 unixsocket: string

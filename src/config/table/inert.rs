@@ -202,7 +202,6 @@ pub(crate) const WITHOUT_EFFECT: DirectiveSection = DirectiveSection {
         inert("tls-dh-params-file", ""),
         inert("tls-replication", "no"),
         inert("tls-session-cache-size", "20480"),
-        inert("tls-session-cache-timeout", "300"),
         hidden("unixsocketgroup", "")
             .only_default("the group of the Unix socket is that of the server's process"),
         hidden("use-exit-on-panic", "no"),

@@ -2,7 +2,9 @@
 
 use super::Mutability::AtRunTime;
 use super::text::{path_bytes, path_of};
-use super::{Directive, DirectiveSection, ValueKind, choice, number, optional_path, yes_no};
+use super::{
+    Directive, DirectiveSection, INT_MAX, ValueKind, choice, number, optional_path, yes_no,
+};
 use crate::choice::{TlsAuthClients, TlsAuthClientsUser, TlsCluster};
 use crate::number::Unit;
 use crate::tls::EXPECTED_PEER_NAME;
@@ -153,6 +155,12 @@ The common name counts only in a certificate without subjectAltName. It needs `t
                 set: |config, value| config.tls.set_protocols(value),
             },
             "Accepted versions, such as \"TLSv1.2 TLSv1.3\"; if empty, these two. Older ones are not supported.",
+        ),
+        Directive::new(
+            "tls-session-cache-timeout",
+            AtRunTime,
+            number!(tls.session_timeout_s, Plain, 0..=INT_MAX),
+            "Seconds for which a client may resume its session. The maximum is 12 hours, which 0 also means.",
         ),
         Directive::new(
             "tls-session-caching",

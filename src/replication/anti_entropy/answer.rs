@@ -195,7 +195,7 @@ impl<'a> AnswerDraft<'a> {
             // The size of a collection is estimated from a sample, which may miss its long members.
             is_large = !fits && self.add_if_large(db, name, 0);
             if !fits && !is_large {
-                report_too_large(db, name);
+                report_too_large(db);
             }
         }
         if self.lacked.contains((db, name)) {

@@ -115,7 +115,7 @@ impl Draft {
             for part in parts(delta) {
                 make_room(self);
                 if !self.push(division, (db, name), &Delta::Key(&part), hops) {
-                    report_too_large(db, name);
+                    report_too_large(db);
                 }
             }
         }

@@ -94,7 +94,7 @@ impl Deltas {
     /// replicated either.
     pub fn push(&mut self, db: u16, name: &[u8], state: &Key) {
         if !self.try_push(db, name, &Delta::Key(state)) {
-            report_too_large(db, name);
+            report_too_large(db);
         }
     }
 
@@ -173,11 +173,9 @@ pub fn parts(delta: &Delta<'_>) -> Vec<Key> {
 
 /// Logs that a state, which cannot be split any further, was left out.
 #[cold]
-pub(crate) fn report_too_large(db: u16, name: &[u8]) {
-    let (start, _) = name.split_at(name.len().min(256));
+pub(crate) fn report_too_large(db: u16) {
     tracing::error!(
-        "A part of the key \"{}\" in database {db} is left out, because it takes more than {STATE_BYTES_MAX} bytes",
-        start.escape_ascii()
+        "A part of a key in database {db} is left out, because it takes more than {STATE_BYTES_MAX} bytes"
     );
 }
 

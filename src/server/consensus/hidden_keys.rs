@@ -8,8 +8,6 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
-/// Maximum length of a key's name in the error.
-const SHOWN_BYTES: usize = 256;
 
 /// Keeps clients out until [`check`] has passed.
 pub(super) fn hold_clients(node: &Node) {
@@ -39,12 +37,12 @@ fn find(node: &Node, consensus: &Consensus) -> Option<ConsensusError> {
     let (mut first, mut count) = (None, 0);
     for db in 0..node.keyspace.databases() {
         keys.listing().for_each_name(db, &mut |name| {
-            if consensus.prefix_of(name).is_some() {
-                let start = &name[..name.len().min(SHOWN_BYTES)];
-                first.get_or_insert_with(|| (db, start.escape_ascii().to_string()));
+            if let Some(prefix) = consensus.prefix_of(name) {
+                // The error goes to the log, which shows no key (`hide-user-data-from-log`).
+                first.get_or_insert_with(|| (db, prefix.escape_ascii().to_string()));
                 count += 1;
             }
         });
     }
-    first.map(|(db, name)| ConsensusError::HiddenKeys { name, db, count })
+    first.map(|(db, prefix)| ConsensusError::HiddenKeys { prefix, db, count })
 }

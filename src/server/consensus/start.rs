@@ -44,11 +44,11 @@ pub enum ConsensusError {
     )]
     OtherPrefixes,
     #[error(
-        "linearizable-prefix would hide the ordinary key \"{name}\" in database {db} ({count} in all). Choose a prefix \
+        "linearizable-prefix would hide ordinary keys with \"{prefix}\" in database {db} ({count} in all). Choose a prefix \
          that no key has. Or RENAME these keys on a node that runs without the prefix, then start with the prefix and \
          SET their values"
     )]
-    HiddenKeys { name: String, db: u16, count: u64 },
+    HiddenKeys { prefix: String, db: u16, count: u64 },
     #[error("Cannot start: {0}")]
     Io(#[from] io::Error),
 }

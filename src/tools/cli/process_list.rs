@@ -67,7 +67,8 @@ fn secret_flag(argument: &[u8]) -> Option<(usize, Following)> {
     let mut start = "--".len();
     for word in argument.strip_prefix(b"--")?.split(is_between) {
         let end = start + word.len();
-        if table::find(word).is_some_and(|directive| directive.sensitive) {
+        // The new name of a command is a secret of some operators.
+        if table::find(word).is_some_and(|it| it.sensitive || it.name == "rename-command") {
             return Some((end, Following::AtLeastOne));
         }
         start = end + 1;
@@ -94,6 +95,7 @@ mod tests {
             ),
             ("--RequirePass=abc|--cluster-secret abc", "--RequirePass=***|--cluster-secret ***"),
             ("--requirepass|--x|--requirepass-file|f", "--requirepass|***|--requirepass-file|f"),
+            ("--rename-command|CONFIG|abc", "--rename-command|******|***"),
             ("--user|ann|-@all|>abc|--hz|9", "--user|***|*****|****|--hz|9"),
             ("--user ann|>abc|--'masterauth' a", "--user ***|****|--'masterauth'**"),
             ("--hz 9\ntls-key-file-pass abc", "--hz 9\ntls-key-file-pass ***"),

@@ -46,9 +46,9 @@ fn a_node_does_not_start_with_prefixes_that_would_hide_keys() {
     let dir = folder.path();
     session(dir, "", &[("MSET exact:invoice 145 exact:other 1", "OK")]);
     session(dir, "", &[("MOVE exact:other 3", "(integer) 1")]);
-    assert_refused(dir, PREFIX, "key \"exact:invoice\" in database 0 (2 in all)");
+    assert_refused(dir, PREFIX, "keys with \"exact:\" in database 0 (2 in all)");
     session(dir, "", &[("RENAME exact:invoice old:invoice", "OK")]);
-    assert_refused(dir, PREFIX, "key \"exact:other\" in database 3 (1 in all)");
+    assert_refused(dir, PREFIX, "keys with \"exact:\" in database 3 (1 in all)");
     session(dir, "", &[("SWAPDB 0 3", "OK"), ("DEL exact:other", "(integer) 1")]);
     session(dir, PREFIX, &[("SET exact:invoice 145", "OK")]);
     for flags in ["", "--linearizable-prefix other:"] {
@@ -67,7 +67,7 @@ fn keys_of_a_peer_without_the_prefix_are_not_hidden() {
         "{PREFIX} --cluster-port {own} --cluster-peer 127.0.0.1:{first} \
          --linearizable-voters 127.0.0.1:{own}"
     );
-    assert_refused(folders[1].path(), &flags, "key \"exact:early\"");
+    assert_refused(folders[1].path(), &flags, "keys with \"exact:\"");
     assert_eq!(call(&ordinary, "RENAME exact:early old:early"), "OK");
     let voter = start(folders[1].path(), &flags);
     assert_eq!(call(&voter, "SETNX exact:early 145"), "(integer) 1");

@@ -47,6 +47,7 @@ fn a_file_gives_the_same_secret_however_it_was_saved() {
     for (saved, secret) in [
         (&b"a"[..], "a"),
         (b"b\r\n", "b"),
+        (b" blanks\t \n \n", "blanks"),
         (b"\xff\xfec\0\r\0\n\0", "c"),
         (b"\xef\xbb\xbfsesame\n\n", "sesame"),
     ] {
@@ -124,7 +125,7 @@ fn other_users_cannot_read_what_the_program_writes() {
 
 #[test]
 fn a_start_restricts_the_data_files_that_it_finds() {
-    let flags = ["--backup-interval", "1", "--linearizable-prefix", "lock:"];
+    let flags = ["--backup-interval", "1", "--linearizable-prefix", "lock:", "--logfile", "log"];
     let mut durable = DurableServer::new(&flags);
     durable.start();
     assert_eq!([&["INCR", "k"][..], &["SAVE"]].map(|it| durable.ask(it)), ["(integer) 1", "OK"]);
@@ -133,7 +134,7 @@ fn a_start_restricts_the_data_files_that_it_finds() {
         paths.expect("a pattern").flatten().collect()
     };
     eventually("there is a backup", || !found("backups/*.hcb").is_empty());
-    let paths = ["*.hcl", "*.hcs", "linearizable", "backups/*.hcb"].map(found);
+    let paths = ["*.hcl", "*.hcs", "log", "linearizable", "backups/*.hcb"].map(found);
     assert!(durable.signal(Signal::TERM).success());
     for path in paths.iter().flatten() {
         fs::set_permissions(path, Permissions::from_mode(0o755)).expect("a mode");

@@ -34,7 +34,7 @@ line end of `kubectl create secret --from-file` is a part of what running nodes 
 {{- $values = include "headcount.secret" . | fromJson | values }}
 {{- end }}
 {{- $uses := .Values.secretFiles }}
-{{- range $values }}{{ if regexMatch `[\r\n]|^\s*$|^\x{feff}` . }}{{ $uses = false }}{{ end }}{{ end }}
+{{- range $values }}{{ if regexMatch `[\r\n]|^$|^\s|\s$|^\x{feff}` . }}{{ $uses = false }}{{ end }}{{ end }}
 {{- if $uses }}yes{{ end }}
 {{- end }}
 
