@@ -310,10 +310,16 @@ fn give_up(shared: &PeerContext, address: &str, errors: &[ConnectionError]) {
     let needs_change = errors.iter().any(ConnectionError::needs_change);
     shared.cluster.set_refusal(address, needs_change.then(|| reasons.clone()));
     let refused = errors.iter().find(|error| error.is_refusal()).map(ConnectionError::to_string);
-    shared.engine(|engine, _| engine.handshakes().set_refusal(address, refused));
-    if errors.iter().all(ConnectionError::is_harmless)
-        || !shared.repeated_errors.borrow_mut().is_new(address, &reasons)
-    {
+    let is_new_node = shared.engine(|engine, _| {
+        engine.handshakes().set_refusal(address, refused.clone());
+        engine.handshakes().is_new()
+    });
+    let is_first_time = !errors.iter().all(ConnectionError::is_harmless)
+        && shared.repeated_errors.borrow_mut().is_new(address, &reasons);
+    if let Some(reason) = refused.filter(|_| is_new_node && is_first_time) {
+        super::joining::note_refusal(&shared.node.config(), address, &reason);
+    }
+    if !is_first_time {
         tracing::debug!("Not connected to {address}: {reasons}");
     } else if errors.iter().any(ConnectionError::is_duplicate_id) {
         tracing::error!("Cannot connect to the peer at {address}: {reasons}");

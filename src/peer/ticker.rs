@@ -34,6 +34,7 @@ pub(crate) struct Ticker {
 impl Ticker {
     pub(crate) fn new(shared: Rc<PeerContext>) -> Ticker {
         let applied = shared.node.config();
+        shared.engine(|engine, _| joining::recall_refusal(engine, &applied));
         let kept = shared.engine(|engine, _| StoredIdentity::of(engine.settings()));
         let ticker = Ticker {
             _keepalives: KeepaliveThread::start(shared.node.clone()),

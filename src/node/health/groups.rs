@@ -119,7 +119,7 @@ fn second_copy(status: &Status, group: &str) -> String {
 
 /// A cluster of one node has a single copy, too, but no more risk than a server without peers.
 fn only_node(facts: &Facts, _: &Rises) -> Option<Problem> {
-    let status = facts.cluster.as_ref().filter(|status| status.peers.is_empty())?;
+    let status = facts.cluster.as_ref().filter(|it| it.peers.is_empty() && !facts.is_isolated)?;
     let problem = Problem::new(Severity::Hint, "only-node", "The cluster has no other node")
         .effect("If this node fails, its keys are unavailable.")
         .advice(format!(

@@ -25,9 +25,14 @@ fn loading(facts: &Facts, _: &Rises) -> Option<Problem> {
         (None, 0) => "Wait. If no other node answers, it goes on with its own data.".to_owned(),
         _ => format!("Wait: {} of {} are read from the disk.", size(loaded), size(all)),
     };
-    let refused = |reason| format!("Correct the configuration. This new node {reason}.");
-    let advice = facts.join_refusal.as_ref().map_or(advice, refused);
-    let problem = Problem::new(Severity::Critical, "loading", "This node is loading its data")
+    let (title, advice) = match &facts.join_refusal {
+        Some(reason) => (
+            "This new node cannot join its cluster",
+            format!("Correct the configuration. The node {reason}."),
+        ),
+        None => ("This node is loading its data", advice),
+    };
+    let problem = Problem::new(Severity::Critical, "loading", title)
         .effect("Clients get LOADING errors until it has finished. Other nodes serve them.")
         .advice(advice)
         .docs("operate/nodes.md#a-node-that-starts")

@@ -114,6 +114,7 @@ fn new_nodes_that_admit_each_other_wait_for_the_cluster_that_refuses_them() {
     assert_refused(&new.each_ref().map(|node| (node, "different values of cluster-secret")));
     // A node that has stopped answering still has the data.
     established.server.send_signal(Signal::STOP);
+    new.iter_mut().for_each(Node::restart);
     std::thread::sleep(Duration::from_secs(3));
     assert_refused(&new.each_ref().map(|node| (node, "different values of cluster-secret")));
     established.server.send_signal(Signal::CONT);
