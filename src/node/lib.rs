@@ -324,8 +324,12 @@ impl Node {
             || self.disk().is_some_and(|disk| disk.is_loading())
     }
 
-    /// Calls `Evictor::make_room`, without counting the records that wait for the disk.
+    /// Calls `Evictor::make_room`, without counting the records that wait for the disk. Nothing is
+    /// evicted while the node reads its files, because that takes memory for a while.
     pub fn make_room(&self, config: &Config, now_ms: u64, is_needed: bool) -> Room {
+        if self.disk().is_some_and(|disk| disk.is_loading()) {
+            return Room::Enough;
+        }
         self.keyspace.evictor().make_room(config, || self.counted_memory(), now_ms, is_needed)
     }
 

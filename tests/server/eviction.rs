@@ -7,6 +7,7 @@ use std::time::Duration;
 use crate::support::random::Random;
 use crate::support::{Server, eventually};
 use headcount_client::{Client, Reply};
+use rustix::process::Signal;
 
 /// Sends one command for each number, many at a time, and waits for the replies.
 fn send_all(client: &mut Client, numbers: Range<usize>, command: impl Fn(usize) -> Vec<String>) {
@@ -132,6 +133,20 @@ fn what_waits_for_the_disk_causes_no_eviction_and_no_refusal() {
         }
         assert_eq!(number(&server, "evicted_keys"), 0);
     }
+}
+
+#[test]
+fn a_restart_evicts_no_key_that_fits() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let flags = ["--appendonly", "yes", "--dir", dir.path().to_str().expect("a path")];
+    let server = Server::headcount(&flags);
+    let mut client = server.connect();
+    (0..3).for_each(|_| fill(&mut client, 60_000, ""));
+    let limit = (counted(&server) + (1 << 20)).to_string();
+    assert!(server.signal(Signal::TERM).success());
+    let limited = ["--maxmemory", &limit, "--maxmemory-policy", "allkeys-lru"];
+    let server = Server::headcount(&[flags, limited].concat());
+    assert_eq!(server.connect().call(&["DBSIZE"]).expect("a reply"), Reply::Integer(60_000));
 }
 
 #[test]
