@@ -3,6 +3,7 @@
 //! `--lost` is right only for nodes that have never had the backup's keys, and they cannot tell
 //! once they have dropped their tombstones. So a complete restore leaves a mark in the cluster. An
 //! interrupted one leaves none, because its repetition needs `--lost` for the remaining keys.
+//! `--new` leaves its mark first, because a merge would count each key that it has written twice.
 
 use crate::backup::BackupError;
 use crate::cli::RestoreOptions;
@@ -26,7 +27,7 @@ impl<'o> Marks<'o> {
         Marks { backup: format!("{}-{:x}", header.number, header.salt), options }
     }
 
-    /// Records that the restore is complete.
+    /// Records this restore.
     pub(super) fn set(&self, runner: &mut dyn CommandRunner) -> Result<(), BackupError> {
         let way = if self.options.new { Way::Overwritten } else { Way::Merged };
         let named = self.options.groups.iter().map(String::as_str);

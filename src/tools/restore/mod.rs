@@ -82,7 +82,11 @@ pub fn restore(options: &RestoreOptions) -> Result<(), BackupError> {
         linearizable: LinearizableRestore::new(reader.header().number, options.new),
     };
     let (begun, mut progress) = (Instant::now(), ProgressMeter::begin(input.bytes));
+    let mut needs_mark = options.new;
     let read = reader.each(|key, offset| {
+        if std::mem::take(&mut needs_mark) {
+            marks.set(&mut restore.client)?;
+        }
         progress.show(offset, restore.summary.restored());
         restore.entry(key)
     });

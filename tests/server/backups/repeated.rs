@@ -27,6 +27,21 @@ fn restore_lost_adds_no_count_that_was_reset_since_the_first_restore() {
 }
 
 #[test]
+fn a_backup_that_has_overwritten_only_some_keys_is_not_merged() {
+    let (source, folder) = (start_with_log(), TempDir::new().expect("a folder"));
+    let client = &mut source.connect();
+    for command in ["INCRBY usage 7", "SELECT 3", "INCR other"] {
+        ask(client, command);
+    }
+    dump(&source, &backup(&folder));
+    let server = Server::headcount(&["--appendonly", "yes", "--databases", "2"]);
+    drop(server.connect());
+    assert!(!restore(&server, &backup(&folder), &["--new"]).status.success());
+    restore(&server, &backup(&folder), &[]);
+    assert_eq!(ask(&mut server.connect(), "GET usage"), "\"7\"");
+}
+
+#[test]
 fn a_backup_that_has_overwritten_the_keys_is_not_merged_into_them() {
     let (source, server) = (start_with_log(), start_with_log());
     let folder = TempDir::new().expect("a folder");
