@@ -100,6 +100,11 @@ pub enum FollowError {
         "The move is not complete. These keys and writes were left out:{0}\n`headcount compare` lists the keys that differ"
     )]
     LeftOut(String),
+    #[error(
+        "Stopped, but not in step: changes may be missing. To go on, run the same command again. `headcount compare` lists \
+         the keys that differ"
+    )]
+    Behind,
     #[error("Cannot start: {0}")]
     Start(io::Error),
     #[error("The file cannot be written: {0}")]

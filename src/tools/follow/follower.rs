@@ -371,6 +371,9 @@ impl Follower<'_> {
                     is_silent && step == ApplyOutcome::Idle && shared.is_drained.load(Relaxed)
                 }
             };
+            if is_here && has_all {
+                self.writer.left_out.note_applied_until(looked);
+            }
             if !is_in_step && is_here && has_all {
                 is_in_step = true;
                 let (source, suffix) = (&self.options.source.target, self.writer.left_out.suffix());

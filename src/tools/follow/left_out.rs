@@ -1,5 +1,5 @@
-//! The writes that `headcount follow` could not apply, counted by reason. They decide its exit
-//! code.
+//! The writes that `headcount follow` could not apply, counted by reason, and whether others
+//! still wait. Both decide its exit code.
 
 use super::error::FollowError;
 use crate::remote::grouped;
@@ -10,6 +10,7 @@ use std::fs;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Instant;
 
 /// Maximum number of reasons that are told apart. Some quote keys, so there can be any number.
 const REASONS_MAX: usize = 100;
@@ -27,6 +28,8 @@ struct LeftOutCounts {
     /// The file in which the counts outlast a restart.
     file: Option<PathBuf>,
     is_changed: bool,
+    /// The target has all changes that were made before this time, except those that are left out.
+    applied_until: Option<Instant>,
 }
 
 impl LeftOut {
@@ -82,6 +85,16 @@ impl LeftOut {
         if fs::write(&part, text).and_then(|()| fs::rename(part, file)).is_err() {
             self.0.lock().is_changed = true;
         }
+    }
+
+    /// Records that no change from before `at` waits any longer.
+    pub(crate) fn note_applied_until(&self, at: Instant) {
+        self.0.lock().applied_until = Some(at);
+    }
+
+    /// Whether no change from before `at` waits any longer.
+    pub(crate) fn is_applied_until(&self, at: Instant) -> bool {
+        self.0.lock().applied_until >= Some(at)
     }
 
     /// Returns the end of a progress line, which is empty as long as nothing is left out.

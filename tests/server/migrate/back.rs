@@ -3,6 +3,7 @@
 use super::{ask, compare, compare_with, redis};
 use crate::support::{Running, Server, eventually, free_port, program};
 use headcount_needs::needs;
+use rustix::process::{Pid, Signal, kill_process};
 use std::fs::{self, File};
 use std::process::{Command, Stdio};
 
@@ -43,6 +44,28 @@ const ALL_TYPES: &[&str] = &[
     "SADD other 1 2 3",
     "SELECT 0",
 ];
+
+#[needs("redis-server")]
+#[test]
+fn the_exit_code_says_whether_redis_has_everything() {
+    for (to_redis, to_headcount, said) in [
+        ("PING", "INCR views", None),
+        ("CLIENT PAUSE 600000 WRITE", "INCR views", Some("not in step")),
+        ("PING", "LIMIT seats 5 3600", Some("a limit")),
+    ] {
+        let (redis, headcount) = (redis(), Server::headcount(&[]));
+        let mut running = back(&redis, &headcount, "", &[]);
+        wait_for(&headcount, "In step");
+        ask(&mut redis.connect(), to_redis);
+        ask(&mut headcount.connect(), to_headcount);
+        kill_process(Pid::from_child(&running.0), Signal::TERM).expect("a signal");
+        assert_eq!(running.end().success(), said.is_none(), "{}", messages(&headcount));
+        match said {
+            Some(text) => assert!(messages(&headcount).contains(text), "{text}"),
+            None => assert_eq!(ask(&mut redis.connect(), "GET views"), "\"1\""),
+        }
+    }
+}
 
 #[needs("redis-server")]
 #[test]

@@ -4,6 +4,7 @@ use super::{ask, end, follow, follow_with, messages, redis};
 use crate::support::{Server, eventually, free_port, program};
 use headcount_needs::needs;
 use headcount_resp::{Protocol, ReplyWriter};
+use rustix::process::{Pid, Signal, kill_process};
 use std::fs;
 use std::process::{Command, Output, Stdio};
 
@@ -210,4 +211,19 @@ fn follow_back_counts_what_redis_refuses() {
     eventually("it is in step", || messages(&headcount).contains("In step"));
     assert_eq!(following.stop().code(), Some(1));
     assert!(messages(&headcount).contains(" 1  it has no database 7\n"));
+}
+
+#[needs("redis-server")]
+#[test]
+fn a_follow_that_is_stopped_while_changes_wait_fails() {
+    for (maxmemory, is_complete) in [("0", true), ("1", false)] {
+        let (redis, headcount) = (redis(), Server::headcount(&[]));
+        let mut following = follow(&redis, &headcount);
+        eventually("it is in step", || messages(&headcount).contains("In step"));
+        ask(&mut headcount.connect(), &format!("CONFIG SET maxmemory {maxmemory}"));
+        ask(&mut redis.connect(), "SET last 1");
+        kill_process(Pid::from_child(&following.0), Signal::TERM).expect("a signal");
+        assert_eq!(following.end().success(), is_complete, "{}", messages(&headcount));
+        assert_eq!(ask(&mut headcount.connect(), "GET last") == "\"1\"", is_complete);
+    }
 }

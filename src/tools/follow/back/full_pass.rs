@@ -102,6 +102,9 @@ impl<'o> ServerPair<'o> {
             let names = theirs.get(first..first + found.len()).unwrap_or_default();
             let there = digests(&mut redis.client, names)?;
             for ((name, found), there) in names.iter().zip(found).zip(there) {
+                if matches!(found, KeyRead::Limit) {
+                    redis.leave_out_limit();
+                }
                 let KeyRead::Found(header, value) = found else { continue };
                 let here = KeyDigest::of(&header.kind, &value, header.ttl_ms);
                 // Deadlines of members are not compared, but always written.

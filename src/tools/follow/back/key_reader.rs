@@ -22,6 +22,8 @@ pub(crate) struct KeyHeader {
 
 pub(crate) enum KeyRead {
     Missing,
+    /// Redis has no limits.
+    Limit,
     /// The key has changed between two commands, so Headcount will report it again.
     Changing,
     Found(KeyHeader, Value),
@@ -88,8 +90,8 @@ fn read_values(
             Reply::Error(ref text) if is_lasting(text) || is_dumped(header) => {
                 return Err(unexpected(&reply));
             }
-            // Redis has no limits.
-            _ if ["none", "limit"].contains(&&*header.kind) => return Ok(KeyRead::Missing),
+            _ if header.kind == "none" => return Ok(KeyRead::Missing),
+            _ if header.kind == "limit" => return Ok(KeyRead::Limit),
             Reply::Bulk(dump) if is_dumped(header) => {
                 let payload = decode_dump(&dump)?;
                 Value::of_state(name, payload.state, payload.read_ms.get())

@@ -145,6 +145,9 @@ impl<'o> BackSession<'o> {
             }
             let is_behind = self.write_changes()? == AT_ONCE || self.pass.is_some();
             self.requeue_refused();
+            if !is_behind && self.tracker.queue.lock().len() == 0 {
+                self.servers.redis.left_out.note_applied_until(begun);
+            }
             if !is_behind && !self.is_in_step {
                 self.is_in_step = true;
                 let (redis, written) = (&self.options.source.target, self.servers.redis.written);
@@ -207,6 +210,10 @@ impl<'o> BackSession<'o> {
             for ((own, name), found) in names.zip(found) {
                 match found {
                     KeyRead::Missing => missing.push(name.clone()),
+                    KeyRead::Limit => {
+                        redis.leave_out_limit();
+                        missing.push(name.clone());
+                    }
                     KeyRead::Changing => {}
                     KeyRead::Found(header, value) => {
                         let bytes = redis.put(name, &value, header.expires_at_ms)?;

@@ -223,6 +223,13 @@ impl RedisWriter {
         Ok(())
     }
 
+    /// Counts a limit as left out, unless the user has accepted that loss.
+    pub(crate) fn leave_out_limit(&mut self) {
+        if !self.accepts_loss {
+            self.refuse("a limit, which Redis does not have. --accept-loss allows that");
+        }
+    }
+
     /// Counts what the server has refused, and shows each thing once.
     pub(crate) fn refuse(&mut self, what: &str) {
         if self.left_out.count(what) {
