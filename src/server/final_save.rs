@@ -1,4 +1,4 @@
-//! The snapshot that a server without a log has to save before it stops.
+//! The snapshot that a server saves before it stops: for lack of a log, or for `dump.rdb`.
 //!
 //! Clients are served until the snapshot is written, and the writes that it misses are
 //! logged. If saving fails, the server keeps running, as Redis does.
@@ -46,6 +46,12 @@ impl FinalSave {
         self.saving.spawn_local(async move {
             tracing::info!("Saving the final snapshot before exiting");
             let is_saved = match node.disk() {
+                Some(disk) if disk.is_logging() => {
+                    disk.snapshots.want_rdb();
+                    let number = disk.snapshots.request_another();
+                    disk.request_write();
+                    disk.snapshots.done(number).await && disk.close().await
+                }
                 Some(disk) => disk.close().await,
                 None => true,
             };

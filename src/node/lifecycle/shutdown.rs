@@ -98,7 +98,9 @@ impl Node {
     /// modifiers of SHUTDOWN.
     pub fn saves_at_end(&self, save: bool, nosave: bool) -> bool {
         let Some(disk) = self.disk() else { return false };
-        let has_points = !self.config().save_points().is_empty();
-        !disk.is_logging() && !self.is_reading() && !nosave && (save || has_points)
+        let config = self.config();
+        let has_points = !config.save_points().is_empty();
+        let has_stale_file = !disk.is_logging() || config.redis_files.are_exported;
+        has_stale_file && !self.is_reading() && !nosave && (save || has_points)
     }
 }

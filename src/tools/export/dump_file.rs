@@ -5,9 +5,8 @@
 
 use super::ExportError;
 use super::keys::Export;
-use super::rdb_writer::is_own;
 use crate::remote::{MOMENT_PAUSE, MOMENT_TIMEOUT, libraries};
-use crate::transfer::{remove_files, write_atomically};
+use crate::transfer::{is_own_rdb, remove_files, write_atomically};
 use headcount_base::{Name, UnixMs};
 use headcount_command::LocalClient;
 use headcount_node::Node;
@@ -47,9 +46,11 @@ pub fn remove_partial_rdb() {
 
 /// Renames a file that another server has written, because it may have data that was not imported.
 fn keep_file_of_redis(path: &Path) -> io::Result<()> {
-    if path.is_file() && !File::open(path).is_ok_and(is_own) {
+    if path.is_file() && !File::open(path).is_ok_and(is_own_rdb) {
         let mut kept = path.as_os_str().to_owned();
-        kept.push(".redis");
+        while Path::new(&kept).exists() {
+            kept.push(".redis");
+        }
         fs::rename(path, &kept)?;
         tracing::info!("The file that Redis has left is now {}", kept.display());
     }

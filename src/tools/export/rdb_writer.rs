@@ -2,12 +2,11 @@
 
 use crc::{CRC_64_REDIS, Crc, Digest, Table};
 use headcount_rdb::write_length;
-use std::io::{self, Read, Write};
+use std::io::{self, Write};
 
 static CHECKSUM: Crc<u64, Table<16>> = Crc::<u64, Table<16>>::new(&CRC_64_REDIS);
 
 const LIBRARY: u8 = 0xF5;
-const FIELD: u8 = 0xFA;
 const EXPIRES_MS: u8 = 0xFC;
 const SELECT: u8 = 0xFE;
 const END: u8 = 0xFF;
@@ -22,13 +21,6 @@ pub(crate) enum RdbVersion {
     WithFunctionsOrStreams = 10,
     /// Since Redis 7.4. Valkey does not read it.
     WithFieldDeadlines = 12,
-}
-
-/// Whether a file can be one of [`RdbWriter`]. After the header, those of Redis and Valkey have
-/// information fields.
-pub(crate) fn is_own(mut file: impl Read) -> bool {
-    let mut head = [0; 10];
-    file.read_exact(&mut head).is_ok() && head.starts_with(b"REDIS") && head[9] != FIELD
 }
 
 pub(crate) struct RdbWriter<W> {

@@ -6,7 +6,7 @@
 //! finds the marker, all existing data comes from the interrupted import, so the start can
 //! delete it and repeat the import.
 
-use super::{ImportError, ImportSettings, RedisData};
+use super::{ImportError, ImportSettings, RedisData, seen_files};
 use crate::remote::ProgressMeter;
 use headcount_command::LocalClient;
 use headcount_config::Config;
@@ -56,6 +56,13 @@ pub enum StartImportError {
         file.display()
     )]
     Linearizable { file: PathBuf },
+    #[error(
+        "Redis has written {} since this server's last start, and the server has data of its own. To import the file, \
+         move Headcount's log-*, snapshot-* and closed-* out of `dir`. To keep Headcount's data, move that file away, or \
+         set `import-redis-data no`",
+        file.display()
+    )]
+    Newer { file: PathBuf },
     #[error("The imported data could not be saved; see the server's log")]
     NotSaved,
     #[error("Cannot start the import: {0}")]
@@ -85,7 +92,11 @@ impl StartImport {
     ) -> Result<Option<StartImport>, StartImportError> {
         let marker = config.dir.join(MARKER);
         let was_interrupted = is_present(&marker).map_err(StartImportError::Unreadable)?;
-        if has_data && !was_interrupted {
+        let imports = !has_data || was_interrupted;
+        if config.keeps_data() && reason_against(config).is_none() {
+            watch_files(config, imports)?;
+        }
+        if !imports {
             return Ok(None);
         }
         let mut source = match source_in(&config.dir, config) {
@@ -214,17 +225,37 @@ fn stop(node: &Node) {
     node.shutdown.request(ShutdownRequest { now, force, ..ShutdownRequest::default() });
 }
 
-/// Returns the file that Redis would load from this directory: with `appendonly` the append-only
-/// file, otherwise the RDB file. If that file is missing, the other one is used. Fails if it is
-/// unknown whether the preferred file exists, because the other one may be older.
-fn source_in(folder: &Path, config: &Config) -> io::Result<Option<PathBuf>> {
+/// Records the files of Redis in `dir`. Fails if one has changed, unless this start `imports`.
+fn watch_files(config: &Config, imports: bool) -> Result<(), StartImportError> {
+    let (log, log_folder) = log_paths(&config.dir, config);
+    let parts = fs::read_dir(log_folder).into_iter().flatten().flatten().map(|part| part.path());
+    let files = Vec::from_iter(parts.chain([log, config.dir.join(&config.redis_files.dbfilename)]));
+    let changed = seen_files::changed(&config.dir, &files).map_err(StartImportError::Unreadable)?;
+    if let Some(file) = changed.filter(|_| !imports) {
+        return Err(StartImportError::Newer { file });
+    }
+    if let Err(error) = seen_files::record(&config.dir, &files) {
+        tracing::warn!("Cannot record which files of Redis are in `dir`: {error}");
+    }
+    Ok(())
+}
+
+/// Returns the paths of Redis's single append-only file, and of the folder for one of several
+/// parts.
+fn log_paths(folder: &Path, config: &Config) -> (PathBuf, PathBuf) {
     let named = |directive: &str, name: &str| {
         let value =
             config.inert.values.get(directive).and_then(|value| std::str::from_utf8(value).ok());
         folder.join(value.unwrap_or(name))
     };
-    let log = named("appendfilename", "appendonly.aof");
-    let log_folder = named("appenddirname", "appendonlydir");
+    (named("appendfilename", "appendonly.aof"), named("appenddirname", "appendonlydir"))
+}
+
+/// Returns the file that Redis would load from this directory: with `appendonly` the append-only
+/// file, otherwise the RDB file. If that file is missing, the other one is used. Fails if it is
+/// unknown whether the preferred file exists, because the other one may be older.
+fn source_in(folder: &Path, config: &Config) -> io::Result<Option<PathBuf>> {
+    let (log, log_folder) = log_paths(folder, config);
     let log_name = log.file_name().unwrap_or_default().to_string_lossy();
     let manifest = log_folder.join(format!("{log_name}.manifest"));
     let find_log = || match is_present(&manifest)? {

@@ -16,6 +16,7 @@ mod key_sender;
 mod key_writer;
 mod rdb_import;
 mod scratch_copy;
+mod seen_files;
 mod summary;
 
 use std::fs::Metadata;

@@ -29,3 +29,11 @@ pub(crate) const CHECKPOINT_PREFIX: &str = "headcount:follow:";
 pub(crate) fn is_checkpoint(name: &[u8]) -> bool {
     name.starts_with(CHECKPOINT_PREFIX.as_bytes())
 }
+
+/// Whether a file can be an RDB file of Headcount. After the header, those of Redis and Valkey have
+/// information fields.
+pub(crate) fn is_own_rdb(mut file: impl std::io::Read) -> bool {
+    const FIELD: u8 = 0xFA;
+    let mut head = [0; 10];
+    file.read_exact(&mut head).is_ok() && head.starts_with(b"REDIS") && head[9] != FIELD
+}

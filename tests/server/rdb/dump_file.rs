@@ -1,12 +1,14 @@
 //! The server keeps `dump.rdb` up to date for backup jobs that copy it.
 
-use std::fs;
+use std::process::{Command, Stdio};
+use std::{fs, io};
 
+use rustix::process::Signal;
 use tempfile::TempDir;
 
 use crate::rdb::migrate::start;
 use crate::rdb::properties::{forged, text};
-use crate::support::{Server, eventually, print};
+use crate::support::{Running, Server, eventually, free_port, print, program};
 
 const LOG: &[&str] = &["--appendonly", "yes"];
 
@@ -84,6 +86,50 @@ fn the_file_of_redis_is_set_aside_and_every_snapshot_updates_the_new_one() {
     ask(&server, "INCR views");
     assert_eq!(ask(&server, "SAVE"), "OK");
     assert_eq!(saved_views(&folder), "\"3\"");
+}
+
+#[test]
+fn a_file_that_redis_has_written_since_the_last_start_is_not_ignored() {
+    let folder = TempDir::new().expect("a folder");
+    let of_redis = |views: &[u8]| {
+        let version = (250, [text(b"redis-ver"), text(b"7.0.15")].concat());
+        let bytes = forged(10, &[version, (0, [text(b"views"), text(views)].concat())]);
+        fs::write(folder.path().join("dump.rdb"), bytes).expect("a file");
+    };
+    of_redis(b"1");
+    for expected in ["(integer) 2", "(integer) 3"] {
+        let server = start(&folder, LOG);
+        assert_eq!(ask(&server, "INCR views"), expected);
+        assert!(server.signal(Signal::TERM).success());
+    }
+    of_redis(b"7");
+    let mut command = Command::new(program());
+    command.args(["--port", &free_port().to_string(), "--dir"]).arg(folder.path());
+    let mut refused = Running(command.stderr(Stdio::piped()).spawn().expect("a process"));
+    assert!(!refused.end().success());
+    let said = io::read_to_string(refused.0.stderr.take().expect("a pipe")).expect("text");
+    assert!(said.contains("dump.rdb since this server's last start"), "{said}");
+
+    // The file that was set aside in the first move stays.
+    fs::write(folder.path().join("dump.rdb.redis"), "earlier").expect("a file");
+    let server = start(&folder, &["--appendonly", "yes", "--import-redis-data", "no"]);
+    assert_eq!(ask(&server, "SAVE"), "OK");
+    assert_eq!(fs::read(folder.path().join("dump.rdb.redis")).expect("a file"), b"earlier");
+    assert!(folder.path().join("dump.rdb.redis.redis").exists());
+}
+
+#[test]
+fn a_shutdown_that_saves_updates_the_file_although_there_is_a_log() {
+    for (flags, command) in
+        [(&[][..], &["SHUTDOWN", "SAVE"][..]), (&["--save", "3600 1"], &["SHUTDOWN"])]
+    {
+        let folder = TempDir::new().expect("a folder");
+        let server = start(&folder, &[LOG, flags].concat());
+        ask(&server, "INCR views");
+        assert!(server.connect().call(command).is_err(), "the connection ends");
+        assert!(server.end().success());
+        assert_eq!(saved_views(&folder), "\"1\"");
+    }
 }
 
 #[test]
