@@ -127,13 +127,25 @@ impl Arrivals {
                 && (next.previous == id || is_found_next())
         };
         let runs = late.chunk_by(is_next).filter_map(|run| run.first().zip(run.last()));
-        let mut runs: Vec<_> =
-            runs.map(|(first, last)| (first.id, last.id, first.writer)).collect();
-        runs.sort_unstable();
-        for (first, last, writer) in runs {
+        let mut runs: Vec<_> = runs.map(|(first, last)| (*first, last.id)).collect();
+        runs.sort_unstable_by_key(|(first, last)| (first.id, *last, first.writer));
+        for (LateEntry { writer, id: first, previous }, last) in runs {
+            // A batch may bring the entries of one run in several deltas.
+            if let Some(latest) = self.notes.back_mut()
+                && (latest.writer, latest.after, latest.last) == (writer, after, previous)
+                && latest.are_entries[1]
+                && deleted(writer) < previous
+                && previous < first
+            {
+                latest.last = last;
+                continue;
+            }
             let number = self.notes.back().map_or(0, |late| late.number + 1);
             let late = LateRange { number, after, writer, first, last, are_entries: [true; 2] };
-            self.make_room_for(&late);
+            // No note reaches beyond the highest id of its writer.
+            if first <= previous {
+                self.make_room_for(&late);
+            }
             self.insert(self.notes.len(), late);
         }
         self.drop_unused(entries);
@@ -223,7 +235,7 @@ impl Arrivals {
     /// Drops the notes that precede all remaining entries, and most notes whose entries are all
     /// deleted.
     fn drop_unused(&mut self, entries: &StreamEntries) {
-        let first = entries.range(EntryId::MIN..=EntryId::MAX).next().map(|entry| entry.id());
+        let first = entries.first();
         while let Some(late) = self.notes.front().copied()
             && first.is_none_or(|first| late.after < first)
         {

@@ -4,6 +4,7 @@
 //! so on. Names and values keep their prefixes, so joining them restores the body byte by byte.
 
 use headcount_base::codec::Reader;
+use smallvec::SmallVec;
 
 /// Splits off the first string, including its length prefix.
 fn split(strings: &[u8]) -> Option<(&[u8], &[u8])> {
@@ -25,8 +26,8 @@ pub(crate) fn names(body: &[u8]) -> Vec<u8> {
 }
 
 /// The values of a body, or `None` if its fields are not exactly `names`.
-pub(crate) fn values(mut names: &[u8], body: &[u8]) -> Option<Vec<u8>> {
-    let mut values = Vec::with_capacity(body.len().checked_sub(names.len())?);
+pub(crate) fn values(mut names: &[u8], body: &[u8]) -> Option<SmallVec<[u8; 128]>> {
+    let mut values = SmallVec::with_capacity(body.len().checked_sub(names.len())?);
     let mut rest = body;
     while !names.is_empty() {
         let (name, after) = split(names)?;

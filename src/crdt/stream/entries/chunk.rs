@@ -9,6 +9,9 @@ use headcount_base::{Replica, Stamp};
 /// entries would save little memory, but a search reads half a chunk.
 const ENTRIES_MAX: usize = 64;
 const BYTES_MAX: usize = 4 << 10;
+/// The start of searches moves to the end after this many appended entries, because drains and
+/// merges look for the latest ones.
+const HINT_ENTRIES: usize = 12;
 /// The capacity with which a record and its successor are encoded. It suffices for most.
 const SPLICED_BYTES: usize = 128;
 
@@ -27,8 +30,8 @@ pub(crate) struct EntryChunk {
     last: EntryAnchor,
     /// No entry has a later stamp.
     pub(super) latest: Stamp,
-    /// The offset after the record that was last inserted before others, and that record's id and
-    /// stamp. The late entries of a batch come in order, so the search for the next begins there.
+    /// The offset after a recent record, and that record's id and stamp. A search for a later entry
+    /// begins there. The late entries of a batch come in order, so each one moves this offset.
     inserted: Option<(usize, EntryAnchor)>,
 }
 
@@ -43,9 +46,11 @@ pub struct ChunkSize {
 }
 
 impl EntryChunk {
-    /// Creates an empty chunk for entries with the fields of this body.
-    pub(crate) fn for_fields_of(body: &[u8]) -> EntryChunk {
-        let bytes = body::names(body);
+    /// Creates an empty chunk for entries with the fields of this body, with room for about
+    /// `expected_bytes`.
+    pub(crate) fn for_fields_of(body: &[u8], expected_bytes: usize) -> EntryChunk {
+        let mut bytes = body::names(body);
+        bytes.reserve_exact(expected_bytes.min(BYTES_MAX));
         EntryChunk { names: bytes.len(), start: bytes.len(), bytes, ..EntryChunk::default() }
     }
 
@@ -77,9 +82,10 @@ impl EntryChunk {
         self.bytes.capacity()
     }
 
-    /// Frees the spare capacity, which only the last chunk of a stream needs.
-    pub(crate) fn shrink(&mut self) {
+    /// Frees the spare capacity, which only the last chunk of a stream needs. Returns the length.
+    pub(crate) fn shrink(&mut self) -> usize {
         self.bytes.shrink_to_fit();
+        self.bytes.len()
     }
 
     pub(crate) fn records<'c>(&'c self, writers: &'c [Replica]) -> EntryRecords<'c> {
@@ -122,6 +128,9 @@ impl EntryChunk {
         let record = EntryRecord { id, stamp, writer, contents };
         if self.len > 0 && id <= self.last.id {
             return self.splice(id, Some(&record), writers);
+        }
+        if self.len % HINT_ENTRIES == HINT_ENTRIES - 1 {
+            self.inserted = Some((self.bytes.len(), self.last));
         }
         record.put(&mut self.bytes, self.last, writers);
         self.last = record.mark();

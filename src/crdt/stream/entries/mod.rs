@@ -120,6 +120,11 @@ impl StreamEntries {
         }
     }
 
+    /// The lowest id of any entry.
+    pub(super) fn first(&self) -> Option<EntryId> {
+        Some(self.chunks.first_key_value()?.1.records(self.writers.all()).next()?.id)
+    }
+
     /// The highest id of any entry.
     pub fn top(&self) -> Option<EntryId> {
         self.chunks.last_key_value().map(|(_, chunk)| chunk.last_id())
@@ -166,8 +171,10 @@ impl StreamEntries {
             Some(chunk) if !chunk.is_full() => chunk,
             Some(chunk) if id <= chunk.last_id() => chunk,
             full => {
-                full.into_iter().for_each(EntryChunk::shrink);
-                self.chunks.entry(id).or_insert(EntryChunk::for_fields_of(body.unwrap_or_default()))
+                // A new last chunk will probably become as long as the one before.
+                let bytes = full.map(EntryChunk::shrink).filter(|_| is_last).unwrap_or(0);
+                let chunk = EntryChunk::for_fields_of(body.unwrap_or_default(), bytes);
+                self.chunks.entry(id).or_insert(chunk)
             }
         };
         let len = chunk.len();
