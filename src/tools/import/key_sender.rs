@@ -47,6 +47,8 @@ enum Retry {
     /// A refused MSET does not say which of its keys is refused, so each gets its own SET.
     String,
     Fallback,
+    /// The server has kept its key. That is no clash if GET returns this string.
+    Compare(Vec<u8>),
 }
 
 /// The result so far of the key whose replies are being read.
@@ -203,6 +205,10 @@ impl<'l> KeySender<'l> {
         for ((retry, words), reply) in retries.iter().zip(retries.run(self.runner)?) {
             let key = words[1];
             match (retry, reply) {
+                (Retry::Compare(string), Reply::Bulk(found)) if found == *string => {
+                    self.summary.import(Kind::String, 0);
+                }
+                (Retry::Compare(_), _) => self.summary.kept += 1,
                 (Retry::String, reply) => self.record(&STRING, key, &reply)?,
                 (_, Reply::Error(text)) if KnownError::UnknownCommand.matches(&text) => {
                     self.summary.skip("reference to a deleted entry".to_owned());
@@ -234,6 +240,10 @@ impl<'l> KeySender<'l> {
             {
                 self.retries.push(Retry::Fallback, &fallback.words(key));
                 self.record(role, key, &Reply::Integer(0))?;
+            } else if (&reply, self.existing) == (&Reply::Null, ExistingKeys::Refuse)
+                && let Some(string) = lasting_string(role, &words)
+            {
+                self.retries.push(Retry::Compare(string.to_vec()), &[b"GET", key]);
             } else {
                 self.record(role, key, &reply)?;
             }
@@ -282,9 +292,19 @@ impl<'l> KeySender<'l> {
             return Ok(());
         }
         let firsts = batch.iter().filter(|(role, _)| role.is_first);
-        let keys: Vec<_> = firsts.map(|(role, words)| words[role.key_at]).collect();
-        for (key, reply) in keys.iter().zip(ask_each(self.runner, b"EXISTS", &keys)?) {
-            if is_existing(reply)? {
+        let firsts = firsts.map(|(role, words)| (words[role.key_at], lasting_string(role, &words)));
+        let firsts: Vec<_> = firsts.collect();
+        let keys: Vec<_> = firsts.iter().map(|(key, _)| *key).collect();
+        let mut existing = Vec::new();
+        for (first, reply) in firsts.iter().zip(ask_each(self.runner, b"EXISTS", &keys)?) {
+            existing.extend(is_existing(reply)?.then_some(*first));
+        }
+        let keys: Vec<_> = existing.iter().map(|(key, _)| *key).collect();
+        let strings = ask_each(self.runner, b"GET", &keys)?;
+        let found = strings.into_iter().zip(ask_each(self.runner, b"PTTL", &keys)?);
+        for ((key, string), found) in existing.into_iter().zip(found) {
+            // Nothing is lost where the server has the same string already.
+            if !matches!(found, (Reply::Bulk(it), Reply::Integer(-1)) if Some(&*it) == string) {
                 self.summary.kept += 1;
                 self.summary.first_existing.get_or_insert_with(|| shown(key));
             }
@@ -333,6 +353,14 @@ fn has_missed_entry(reply: &Reply) -> bool {
         Reply::Integer(returned) => *returned == 0,
         Reply::Error(text) => KnownError::NoStreamEntry.matches(text),
         _ => false,
+    }
+}
+
+/// Returns the string that a command sets, unless it also sets a deadline.
+fn lasting_string<'w>(role: &CommandRole, words: &[&'w [u8]]) -> Option<&'w [u8]> {
+    match (role.kind, words) {
+        (Kind::String, [_, _, string, b"NX"]) => Some(string),
+        _ => None,
     }
 }
 

@@ -164,6 +164,18 @@ fn what_the_server_has_is_replaced_or_kept() {
     }
 }
 
+#[test]
+fn a_string_that_the_server_has_already_is_no_clash() {
+    let server = Server::headcount(&[]);
+    let mut client = server.connect();
+    let file = file_at(&server, &[string("same", "1"), string("new", "2")]);
+    run(&mut client, &["SET", "same", "1", "EX", "100"]);
+    assert!(!import(&file, &server, "--accept-loss").status.success());
+    run(&mut client, &["PERSIST", "same"]);
+    assert_eq!(told(&imported(&file, &server, "--accept-loss"), "keys"), Some(2));
+    assert_eq!(show(&mut client, &["GET", "new"]), "\"2\"");
+}
+
 /// The set has more members than a batch. If the existing set is kept, the later batches must be
 /// left out as well.
 #[test]
