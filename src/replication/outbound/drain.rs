@@ -178,10 +178,12 @@ impl Outbound {
             false => (DrainTarget::Log, None),
         };
         let stamp = keyspace.stamp(now_ms.get());
-        let (mut draft, earlier) = match self.open.take() {
-            Some(OpenBatch { draft, end }) => (draft, Some(end.upto)),
-            None => (Draft::divided(self.buffers.begin(stamp), division, stamp), None),
-        };
+        let earlier = self.open.as_ref().map(|open| open.end.upto);
+        let mut open = self.open.take().unwrap_or_else(|| {
+            let draft = Draft::divided(self.buffers.begin(stamp), division, stamp);
+            Box::new(OpenBatch { draft, end: context.end(Stamp::NEVER) })
+        });
+        let draft = &mut open.draft;
         let (mut frames, mut has_changes, mut split) = (Vec::new(), earlier.is_some(), Vec::new());
         keyspace.drain(target, extent, &mut |drained| {
             has_changes = true;
@@ -201,19 +203,20 @@ impl Outbound {
                 }
             };
             draft.add(division, drained, &mut make_room);
-            make_room(&mut draft);
+            make_room(draft);
         });
         // Multi-key commands cannot be blocked while a script runs.
         let is_whole = extent == DrainExtent::Whole;
         if !split.is_empty() && self.are_batches_held {
-            self.note_needs(&mut draft, division, &split);
+            self.note_needs(draft, division, &split);
         } else if !split.is_empty() && is_whole {
-            self.complete_commands(context, &mut draft, may);
+            self.complete_commands(context, draft, may);
         }
         // The log needs even an empty batch: its number tells which states precede a deletion.
         if draft.states.deltas.count() > 0 || has_changes && target == DrainTarget::Log {
             let upto = if is_whole { stamp } else { earlier.unwrap_or(Stamp::NEVER) };
-            self.open = Some(OpenBatch { draft, end: context.end(upto) });
+            open.end = context.end(upto);
+            self.open = Some(open);
         }
         frames
     }
@@ -221,13 +224,12 @@ impl Outbound {
     /// Appends the open batch to the batch log, and returns its frame.
     #[inline]
     pub(crate) fn close_batch(&mut self) -> Option<EncodedFrame> {
-        self.open.as_ref()?;
-        self.open.take().map(|OpenBatch { draft, end }| self.push(draft, end))
+        self.open.take().map(|open| self.push(open.draft, open.end))
     }
 
     /// The head that the open batch would get now, and its encoded states.
     pub(crate) fn open_batch(&self) -> Option<(BatchHead, &[u8])> {
-        let OpenBatch { draft, end } = self.open.as_ref()?;
+        let OpenBatch { draft, end } = self.open.as_deref()?;
         let deltas = &draft.states.deltas;
         Some((self.next_head(deltas, *end), deltas.as_bytes()))
     }

@@ -33,7 +33,7 @@ pub(crate) use round_cost::is_round_cheaper;
 #[derive(Debug, Default)]
 pub(crate) struct Outbound {
     batch_log: BatchLog,
-    open: Option<OpenBatch>,
+    open: Option<Box<OpenBatch>>,
     /// Number of batches that this boot has appended, to any batch log.
     appended: u64,
     /// Buffers that are reused for encoding batches.

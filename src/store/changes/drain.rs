@@ -18,6 +18,7 @@ use headcount_crdt::{
     Collections, Counter, DeadlineRegister, Delta, Key, LocalContribution, Members, Plain, Write,
 };
 use serde::{Deserialize, Serialize};
+use smallvec::SmallVec;
 
 /// Number of changed members of a large collection that are drained before others can lock its
 /// shard. Each request on that shard may wait for one such step.
@@ -25,6 +26,8 @@ const MEMBERS_AT_ONCE: usize = 64;
 /// The step size grows by one member after this many steps, so that a drain eventually overtakes
 /// clients that keep writing.
 const STEPS_PER_GROWTH: usize = 8;
+/// A drain of at most this many shards prefetches nothing.
+const FEW_SHARDS: usize = 8;
 
 /// Who receives the deltas of a drain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -88,7 +91,7 @@ impl Keyspace {
         extent: DrainExtent,
         sink: &mut dyn FnMut(Drained<'_>),
     ) {
-        let active = self.active_writers.lock().clone();
+        let active = SmallVec::from_slice(&self.active_writers.lock());
         let (garbage, write_of_sums) = (Vec::new(), None);
         let mut drain = Drain { keyspace: self, active, target, sink, garbage, write_of_sums };
         match extent {
@@ -104,7 +107,7 @@ impl Keyspace {
 struct Drain<'a> {
     keyspace: &'a Keyspace,
     /// A copy of [`Keyspace::active_writers`].
-    active: Vec<Replica>,
+    active: SmallVec<[Replica; 8]>,
     target: DrainTarget,
     sink: &'a mut dyn FnMut(Drained<'_>),
     /// Flushed shards, which are freed after all locks are released.
@@ -117,9 +120,12 @@ impl<'a> Drain<'a> {
     fn all_shards(&mut self) {
         let keyspace = self.keyspace;
         for (db, database) in keyspace.all_databases() {
-            let shards: Vec<usize> = database.dirty.take().collect();
+            let shards = database.dirty.take();
             for shards in shards.chunks(AT_ONCE) {
-                keyspace.prefetch_dirty(db, shards);
+                // A drain before a reply finds few keys, which are still in the cache.
+                if shards.len() > FEW_SHARDS {
+                    keyspace.prefetch_dirty(db, shards);
+                }
                 shards.iter().for_each(|shard| self.shard(lock_number(db, *shard as u32)));
             }
         }

@@ -12,6 +12,7 @@ use crate::forms::{DIRTY, Entry, GROUPED, PARTLY_DIRTY};
 use crate::locks::sync::{AtomicU64, Mutex, Ordering};
 use headcount_base::{Stamp, prefetch};
 use headcount_crdt::LocalContribution;
+use smallvec::SmallVec;
 
 /// An entry to be drained.
 #[derive(Debug)]
@@ -139,10 +140,15 @@ impl DirtyShards {
     }
 
     /// As [`DirtyShards::iter`], and clears their bits.
-    pub(crate) fn take(&self) -> impl Iterator<Item = usize> {
-        // A drain before a reply finds few shards, and a swap takes much longer than a load.
-        let words = self.0.iter().enumerate().filter(|(_, word)| word.load(Ordering::SeqCst) != 0);
-        words.flat_map(|(at, word)| bits(at, word.swap(0, Ordering::SeqCst)))
+    pub(crate) fn take(&self) -> SmallVec<[usize; 16]> {
+        let mut shards = SmallVec::new();
+        for (at, word) in self.0.iter().enumerate() {
+            // A drain before a reply finds few shards, and a swap takes much longer than a load.
+            if word.load(Ordering::SeqCst) != 0 {
+                bits(at, word.swap(0, Ordering::SeqCst)).for_each(|shard| shards.push(shard));
+            }
+        }
+        shards
     }
 }
 
