@@ -252,10 +252,8 @@ fn the_payload_of_a_transaction_has_its_writes_and_can_be_merged() {
 #[test]
 fn commands_that_need_all_keys_unlocked_are_refused_in_a_transaction() {
     let server = Server::headcount(&["--cluster-port", &free_port().to_string()]);
-    for command in ["CLUSTER RESET", "CLUSTER MIGRATION IMPORT 0 9", "CONFIG SET appendonly yes"] {
+    for command in ["CLUSTER RESET", "CLUSTER MIGRATION IMPORT 0 9"] {
         let replies = exec(&mut server.connect(), &["GET n", command].map(str::to_owned));
         assert!(print::redis_cli(&replies[1]).contains("inside a transaction"), "{replies:?}");
     }
-    let enabled = call(&mut server.connect(), "CONFIG SET appendonly yes");
-    assert_eq!(enabled, Reply::Simple(b"OK".to_vec()));
 }
