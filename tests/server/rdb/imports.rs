@@ -172,7 +172,8 @@ fn a_string_that_the_server_has_already_is_no_clash() {
     run(&mut client, &["SET", "same", "1", "EX", "100"]);
     assert!(!import(&file, &server, "--accept-loss").status.success());
     run(&mut client, &["PERSIST", "same"]);
-    assert_eq!(told(&imported(&file, &server, "--accept-loss"), "keys"), Some(2));
+    let summary = imported(&file, &server, "--accept-loss");
+    assert_eq!((told(&summary, "string"), told(&summary, "keys")), (Some(2), None), "{summary}");
     assert_eq!(show(&mut client, &["GET", "new"]), "\"2\"");
 }
 
