@@ -49,7 +49,7 @@ pub async fn open_link(
         Err(error) => Err(io::Error::other(error)),
     };
     if let Some(cluster) = node.cluster.as_ref().filter(|_| link.is_err()) {
-        cluster.engine.lock().tunnels().note_unreachable(address);
+        cluster.engine.lock().tunnels().note_unreachable(address, cluster.now());
         cluster.wake.notify_one();
     }
     link

@@ -73,9 +73,10 @@ fn ids_are_unique_while_their_slot_moves() {
 
 #[test]
 fn busy_nodes_cause_no_failover() {
-    let flags =
-        [ALL_KEYS, &["--enable-debug-command", "yes", "--cluster-node-timeout", "9000"]].concat();
+    let flags = "--enable-debug-command yes --cluster-node-timeout 9000 --loglevel verbose";
+    let flags = [ALL_KEYS, &Vec::from_iter(flags.split(' '))].concat();
     draw_ids_during(&mut in_order(&["main"; 3], &flags), |cluster| {
+        let logged_at_start = [1, 2].map(|node| cluster.log(node).len());
         // The first stall outlasts `cluster-node-timeout`, and all outlast the silence.
         for (nodes, seconds) in [(&[0][..], 11), (&[1, 2], 4), (&[0, 1], 4)] {
             await_progress(cluster);
@@ -85,10 +86,27 @@ fn busy_nodes_cause_no_failover() {
             clients.iter_mut().for_each(|client| assert_eq!(reply(client), "OK"));
         }
         await_progress(cluster);
-        for log in [1, 2].map(|node| cluster.log(node)) {
+        for (log, start) in [1, 2].map(|node| cluster.log(node)).iter().zip(logged_at_start) {
             assert!(!log.contains("This node is the primary"), "{log}");
+            // A tunnel would end the direct links, whose commands would then get UNKNOWN.
+            assert!(!log[start..].contains("tunnel"), "{log}");
         }
     });
+}
+
+#[test]
+fn no_tunnel_is_tried_to_a_primary_that_is_too_busy_to_accept_a_link() {
+    let flags = ["--enable-debug-command", "yes", "--loglevel", "verbose"];
+    let cluster = in_order(&["main"; 3], &[PATIENT, &flags].concat());
+    let [first, second] = &mut [0, 1].map(|node| cluster.server(node).connect());
+    let logs = || [1, 2].map(|node| cluster.log(node)).concat();
+    let attempts = logs().matches("tunnel").count();
+    send(first, &["DEBUG STALL 6"]);
+    // The primary accepts links until its next tick needs the keys.
+    thread::sleep(Duration::from_millis(1500));
+    assert_eq!(call(second, "INCR id"), "(integer) 1");
+    assert_eq!(reply(first), "OK");
+    assert_eq!(logs().matches("tunnel").count(), attempts, "{}", logs());
 }
 
 #[test]

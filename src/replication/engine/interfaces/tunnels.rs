@@ -33,7 +33,8 @@ impl Tunnels<'_> {
     /// [failed](Tunnels::failed).
     pub fn due(&mut self, now: Now) -> Vec<Tunnel> {
         let (woke_ms, engine) = (self.engine.ticks.woke_ms(), &mut *self.engine);
-        engine.peers.values_mut().for_each(|peer| peer.tell_if_unheard(woke_ms, now));
+        let silence_ms = |away_ms| engine.ticks.silence_ms(away_ms, now);
+        engine.peers.values_mut().for_each(|peer| peer.tell_if_unheard(silence_ms, now));
         if !engine.peers.values().any(PeerState::wants_tunnel)
             || engine.departure.is_some()
             || !engine.may_connect()
@@ -55,10 +56,13 @@ impl Tunnels<'_> {
     }
 
     /// Records that no forwarding link could be opened to an address. A firewall may refuse new
-    /// connections, and leave the old ones open.
-    pub fn note_unreachable(&mut self, address: &str) {
+    /// connections, and leave the old ones open. A busy peer accepts no link on any way.
+    pub fn note_unreachable(&mut self, address: &str, now: Now) {
+        let silent_ms = self.engine.silent_ms();
         let there = self.engine.peers.values_mut().filter(|peer| peer.address() == address);
-        there.filter(|peer| peer.relay().is_none()).for_each(PeerState::leave_way);
+        there
+            .filter(|peer| peer.relay().is_none() && !peer.has_sent_keepalive(silent_ms, now))
+            .for_each(PeerState::leave_way);
     }
 
     /// Records that a tunnel has not led to a connection.

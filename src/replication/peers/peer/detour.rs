@@ -131,9 +131,10 @@ impl PeerState {
     }
 
     /// Tells the peer, once a second, that it is not heard. This node's own connection may still
-    /// work, and then nothing else would show the peer that its connection does not.
-    pub(crate) fn tell_if_unheard(&mut self, woke_ms: MonoMs, now: Now) {
-        let is_quiet = now.mono_ms >= self.last_sign_ms().max(woke_ms) + QUIET_MS;
+    /// work, and then nothing else would show the peer that its connection does not. `silence_ms`
+    /// tells how much of an absence this node has witnessed.
+    pub(crate) fn tell_if_unheard(&mut self, silence_ms: impl Fn(u64) -> u64, now: Now) {
+        let is_quiet = silence_ms(self.away_ms(now)) >= QUIET_MS;
         if is_quiet && now.mono_ms >= self.detour.told_ms + RECENT_MS && self.out.is_some() {
             self.detour.told_ms = now.mono_ms;
             self.send_if_room(Packet::Unheard(()).to_frame());
