@@ -15,14 +15,16 @@ pub fn put_varint(out: &mut Vec<u8>, value: u64) {
 }
 
 fn put_long_varint(out: &mut Vec<u8>, mut value: u64) {
-    // Up to four bytes are written as one word, of which the unused ones are then dropped.
-    if value < 1 << 28 && out.capacity() - out.len() >= 4 {
-        let (bits, end) = (value as u32, out.len() + varint_len(value));
-        let groups =
-            bits & 0x7f | bits << 1 & 0x7f00 | bits << 2 & 0x7f_0000 | bits << 3 & 0x7f00_0000;
-        let continued = 0x0080_8080 >> (8 * (4 - varint_len(value)));
-        out.extend_from_slice(&(groups | continued).to_le_bytes());
-        return out.truncate(end);
+    // Up to eight bytes are written as one word, of which the unused ones are then dropped. The
+    // bits are split in halves three times, which leaves groups of 7.
+    if value < 1 << 56 && out.capacity() - out.len() >= 8 {
+        let (len, start) = (varint_len(value), out.len());
+        let bits = value & 0x0fff_ffff | value >> 28 << 32;
+        let bits = bits & 0x0000_3fff_0000_3fff | (bits & 0x0fff_c000_0fff_c000) << 2;
+        let bits = bits & 0x007f_007f_007f_007f | (bits & 0x3f80_3f80_3f80_3f80) << 1;
+        let continued = 0x0080_8080_8080_8080 >> (8 * (8 - len));
+        out.extend_from_slice(&(bits | continued).to_le_bytes());
+        return out.truncate(start + len);
     }
     while value >= 0x80 {
         out.push(value as u8 | 0x80);
@@ -269,6 +271,17 @@ mod tests {
                 let mut reader = Reader::new(&out);
                 assert_eq!((reader.varint(), reader.rest()), (Ok(number), after));
             }
+        }
+    }
+
+    #[test]
+    fn a_varint_has_the_same_bytes_in_a_vector_with_room_and_without() {
+        let patterns = [u64::MAX, 1 << 63, 0x9e37_79b9_7f4a_7c15];
+        for number in (0..u64::BITS).flat_map(|shift| patterns.map(|bits| bits >> shift)) {
+            let (mut tight, mut roomy) = (Vec::new(), Vec::with_capacity(16));
+            put_varint(&mut tight, number);
+            put_varint(&mut roomy, number);
+            assert_eq!(tight, roomy, "{number}");
         }
     }
 

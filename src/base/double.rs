@@ -6,7 +6,7 @@ use rustc_apfloat::{Float, ieee};
 use smallvec::SmallVec;
 
 use super::grisu::{self, Decimal};
-use super::number::parse_i64;
+use super::number::{parse_i64, parse_u64};
 use super::strtod::{self, Literal};
 
 /// The string of a double, which is short enough to need no heap.
@@ -19,6 +19,10 @@ const MAX_WRITTEN_AS_INTEGER: f64 = (i64::MAX / 2) as f64;
 /// the string, infinity included, but no NaN, no leading blanks, no overflow, and no underflow to
 /// zero.
 pub fn parse_f64(text: &[u8]) -> Option<f64> {
+    // Most scores and periods are whole numbers. The cast rounds them as `strtod` does.
+    if let Some(whole) = parse_u64(text) {
+        return Some(whole as f64);
+    }
     let literal = strtod::read(text)?;
     let value = match &literal {
         Literal::Infinity { negative: false } => return Some(f64::INFINITY),
@@ -186,6 +190,9 @@ mod tests {
     #[test]
     fn reads_what_redis_takes_for_a_score() {
         let accepted = [
+            ("0", 0.0),
+            ("9007199254740993", 9_007_199_254_740_992.0),
+            ("9007199254740995", 9_007_199_254_740_996.0),
             ("0x10", 16.0),
             ("0x1p3", 8.0),
             ("0x.8", 0.5),

@@ -216,6 +216,7 @@ impl Entry {
     }
 
     /// Whether the entry has a compact form whose deadline has passed.
+    #[inline(always)]
     pub(crate) fn is_past(&self, now_ms: u64) -> bool {
         self.expires_at_ms() <= now_ms && self.is_compact()
     }

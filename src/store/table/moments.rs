@@ -192,12 +192,12 @@ impl Shard {
     /// exclusively.
     #[inline]
     pub(crate) fn needs_copy(&self, key: KeyRef<'_>) -> bool {
-        self.unread.as_ref().is_some_and(|all| self.is_among(all, key))
+        self.unread.as_ref().is_some_and(|all| self.is_among(all, key.hash, key.name))
     }
 
     #[cold]
-    fn is_among(&self, all: &UnreadEntries, key: KeyRef<'_>) -> bool {
-        let position = self.position(key.hash, key.name);
+    fn is_among(&self, all: &UnreadEntries, hash: u64, name: &[u8]) -> bool {
+        let position = self.position(hash, name);
         position.is_some_and(|position| all.0.iter().any(|unread| unread.contains(position)))
     }
 
