@@ -206,7 +206,10 @@ impl Stream {
 
     /// The highest id that any entry has had.
     pub fn last_id(&self) -> EntryId {
-        self.series().top().unwrap_or_default().max(self.ledgers().joined.last)
+        // Each merge asks for this id and changes a ledger, so joining the ledgers would be wasted.
+        let latest = self.index().ledgers().writes.iter().filter(|write| write.is_latest);
+        let top = self.series().top().unwrap_or_default();
+        latest.map(|write| write.of_node.ledger.last).fold(top, EntryId::max)
     }
 
     /// The number of entries that were ever added.
