@@ -194,3 +194,5 @@ try {
   await Promise.all(nodes.map((node) => node.kill()));
   rmSync(folder, { recursive: true });
 }
+// A cluster client that is closed while it asks for the slots can leave a timer behind, which would keep this process alive.
+process.exit();

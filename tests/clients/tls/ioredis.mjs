@@ -14,3 +14,5 @@ const cluster = new Redis.Cluster([{ host: 'localhost', port: Number(port) }], {
 if (await cluster.incr('by-cluster-client') !== 2) throw new Error('the cluster client counted elsewhere');
 await cluster.quit();
 console.log('ioredis counts');
+// A cluster client can leave a timer behind, which would keep this process alive.
+process.exit();
