@@ -4,6 +4,7 @@
 
 mod backups;
 mod features;
+mod stored_data;
 
 use std::thread;
 

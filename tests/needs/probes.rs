@@ -7,6 +7,7 @@ const PROBES: &[(&str, &str)] = &[
     ("redis-cli", "command -v redis-cli"),
     ("curl", "command -v curl"),
     ("openssl", "command -v openssl"),
+    ("xz", "command -v xz"),
     ("helm", "command -v helm"),
     ("promtool", "command -v promtool"),
     ("libfaketime", "ls /usr/lib/*/faketime/libfaketimeMT.so.1"),

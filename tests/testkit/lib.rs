@@ -8,6 +8,7 @@
 pub mod life;
 pub mod linearizability;
 pub mod random;
+pub mod released;
 pub mod seeds;
 pub mod shrinking;
 pub mod tally;
@@ -44,7 +45,7 @@ pub mod topology;
 
 #[cfg(feature = "servers")]
 pub use {
-    ports::free_port,
+    ports::{free_port, reserve_stored_port},
     print::show,
     programs::{built_program, faketime, program, repository},
     running::Running,

@@ -7,6 +7,7 @@
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
+use std::ops::Range;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use socket2::{Domain, Socket, Type};
@@ -15,6 +16,9 @@ use socket2::{Domain, Socket, Type};
 /// connection takes a port between the test's check and its server's start.
 const FIRST: u16 = 12_000;
 const COUNT: u16 = 20_000;
+
+/// The stored clusters of `released` name these ports, so [`free_port`] leaves them out.
+const STORED: Range<u16> = 17_930..18_000;
 
 static TRIED: AtomicU32 = AtomicU32::new(0);
 
@@ -32,7 +36,21 @@ pub fn free_port() -> u16 {
         let offset = start.wrapping_add(TRIED.fetch_add(1, Ordering::Relaxed)) % u32::from(COUNT);
         FIRST + u16::try_from(offset).expect("less than COUNT")
     });
-    ports.find(|port| reserve(*port).is_ok()).expect("a free port")
+    ports.find(|port| !STORED.contains(port) && reserve(*port).is_ok()).expect("a free port")
+}
+
+/// Waits until no other test uses a port of a stored cluster, and reserves it until the result is
+/// dropped.
+///
+/// # Panics
+/// Panics if the port stays in use.
+pub fn reserve_stored_port(port: u16) -> UdpSocket {
+    let mut reservation = None;
+    crate::eventually("the port is free", || {
+        reservation = UdpSocket::bind((Ipv4Addr::LOCALHOST, port)).ok();
+        reservation.is_some()
+    });
+    reservation.expect("a reservation")
 }
 
 fn reserve(port: u16) -> io::Result<()> {

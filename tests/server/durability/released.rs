@@ -1,17 +1,14 @@
-//! A data directory from an earlier release opens, and every reply is the same.
+//! The data directory of a server of each release opens, and every reply is the same.
 //!
-//! `tests/fixtures/released` has the files of the first release, and `expected.txt` the replies of
-//! that release. To write the replies again, run the test with `HEADCOUNT_TESTS_PROGRAM` set to the
-//! release and `UPDATE_EXPECT=1`.
+//! All releases have stored the same keys, and `data.txt` has the replies of the first one.
 
 use crate::durability::server::DurableServer;
+use crate::support::released;
+use headcount_needs::needs;
 use rustix::process::Signal;
 use std::fs;
-use std::path::{Path, PathBuf};
 
-/// The log of linearizable keys is preallocated to this length. The fixture omits the zeros at its
-/// end.
-const LINEARIZABLE_LOG_BYTES: u64 = 1 << 20;
+const RELEASES: [&str; 5] = ["f80affc", "7d72417", "4b6f60f", "795faf8", "b9284da"];
 
 /// Commands that are sent besides reading each key. Only the last two could change something, and
 /// they are answered from what the release recorded.
@@ -27,27 +24,6 @@ const COMMANDS: &[&[&str]] = &[
     &["ONCE", "token-7", "INCRBY", "once:log", "7"],
     &["FCALL", "twice", "1", "count:log:1"],
 ];
-
-fn fixture() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/released")
-}
-
-/// Copies the fixture to the directory of a server.
-fn unpack(into: &Path) {
-    for entry in fs::read_dir(fixture()).expect("the fixture") {
-        let path = entry.expect("an entry").path();
-        let name = path.file_name().expect("a name");
-        if path.extension().is_some_and(|extension| extension == "hcl" || extension == "hcs") {
-            fs::copy(&path, into.join(name)).expect("a copy");
-        }
-    }
-    let folder = into.join("linearizable");
-    fs::create_dir(&folder).expect("a folder");
-    let log = folder.join("log-00000000000000000001.hcl");
-    fs::rename(into.join("linearizable.hcl"), &log).expect("the linearizable log");
-    let log = fs::File::options().write(true).open(log).expect("the linearizable log");
-    log.set_len(LINEARIZABLE_LOG_BYTES).expect("its length");
-}
 
 /// Returns the lines that redis-cli shows for a list, without their numbers.
 fn items(shown: &str) -> Vec<&str> {
@@ -113,21 +89,22 @@ fn answers(durable: &DurableServer) -> String {
     text
 }
 
+#[needs("xz")]
 #[test]
-fn data_of_the_first_release_opens_whole() {
-    let mut durable = DurableServer::new(&["--linearizable-prefix", "exact:"]);
-    unpack(durable.path());
+fn the_data_of_each_release_opens_whole() {
+    RELEASES.into_iter().for_each(check_release);
+}
+
+fn check_release(release: &str) {
+    let mut durable = DurableServer::new(&["--dir", "data", "--linearizable-prefix", "exact:"]);
+    released::unpack(release, "data", durable.path());
     durable.start();
     let answers = answers(&durable);
-    let expected = fixture().join("expected.txt");
-    if std::env::var("UPDATE_EXPECT").is_ok() {
-        fs::write(&expected, &answers).expect("the answers");
-    }
-    let expected = fs::read_to_string(expected).expect("the answers of the release");
+    let expected = fs::read_to_string(released::path("data.txt")).expect("the replies");
     for (now, then) in answers.lines().zip(expected.lines()) {
-        assert_eq!(now, then);
+        assert_eq!(now, then, "{release}");
     }
-    assert_eq!(answers.len(), expected.len());
+    assert_eq!(answers.len(), expected.len(), "{release}");
     // This build can also read what it appends to the old files.
     durable.ask(&["INCR", "count:log:0"]);
     assert!(durable.signal(Signal::TERM).success());
