@@ -1,7 +1,6 @@
 //! Opens and accepts the connections on which nodes forward commands. They use the `cluster-port`,
 //! its secret and its TLS. docs/design/forwarding.md says what is sent on them.
 
-use super::compat::open_session;
 use super::dial::{connect, set_options, set_sending_options};
 use super::shared::PeerContext;
 use super::wire::{ConnectionError, FramedSocket};
@@ -23,17 +22,11 @@ const OPENING: Duration = Duration::from_secs(2);
 const SOURCE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Opens a link to the node at this address of a `cluster-port`, through a tunnel if there is one.
-/// Returns `None` if the node accepts only sessions.
 ///
 /// # Errors
 /// The node cannot be reached, or refuses this one.
-pub async fn open_link(
-    node: &Node,
-    address: &str,
-    tunnel: Option<&Tunnel>,
-) -> io::Result<Option<Stream>> {
-    let forwarder =
-        Forwarder { node: node.keyspace.me().node_id(), is_link: true, is_tunnelled: false };
+pub async fn open_link(node: &Node, address: &str, tunnel: Option<&Tunnel>) -> io::Result<Stream> {
+    let forwarder = Forwarder { node: node.keyspace.me().node_id(), is_tunnelled: false };
     let opened = match tunnel {
         Some(tunnel) => open_on(node, tunnels::connect(node, tunnel).await?, forwarder).await,
         None => open(node, address, forwarder).await,
@@ -41,10 +34,7 @@ pub async fn open_link(
     let link = match opened {
         Ok(stream) => {
             set_sending_options(&stream, node.config().cluster_node_timeout_ms.into());
-            Ok(Some(stream))
-        }
-        Err(ConnectionError::ClosedByPeer) if tunnel.is_none() => {
-            open_session(node, address).await.map(|_| None)
+            Ok(stream)
         }
         Err(error) => Err(io::Error::other(error)),
     };
@@ -102,9 +92,7 @@ pub(crate) async fn connect_to_peer(node: &Node, address: &str) -> io::Result<Tc
 
 /// Has this node's server execute what another node forwards.
 pub(crate) async fn serve(shared: &PeerContext, forwarder: Forwarder, mut stream: Stream) {
-    if forwarder.is_link {
-        set_sending_options(&stream, shared.node.config().cluster_node_timeout_ms.into());
-    }
+    set_sending_options(&stream, shared.node.config().cluster_node_timeout_ms.into());
     let served = match stream {
         Stream::Tls(_) => match shared.connector.connect_for(forwarder).await {
             // The state of TLS cannot leave this thread, which therefore copies what is sent.

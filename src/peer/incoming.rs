@@ -81,6 +81,7 @@ fn tell_refused(shared: &PeerContext, from: SocketAddr, error: &ConnectionError)
     let near = match error {
         ConnectionError::RefusedPeer(PeerRefusal::Databases { .. }) => Some("databases"),
         ConnectionError::RefusedPeer(PeerRefusal::SameId) => Some("id"),
+        ConnectionError::RefusedPeer(PeerRefusal::TooOld(_)) => Some("release"),
         ConnectionError::RefusedPeer(_) => Some("refusal"),
         ConnectionError::Tls(_) => Some("TLS"),
         ConnectionError::Plain => Some("no TLS"),

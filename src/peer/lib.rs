@@ -9,7 +9,6 @@
 #![warn(unreachable_pub)]
 
 mod announce;
-mod compat;
 mod consensus;
 mod deferred_frames;
 mod dial;
@@ -36,7 +35,6 @@ mod ticker;
 mod tunnels;
 mod wire;
 
-pub use compat::open_session;
 pub use forwarding::open_link;
 pub use settings::{make_cluster, make_standalone_cluster};
 pub use thread::{PeerError, PeerThread};

@@ -8,7 +8,6 @@ use super::wire::{ConnectionError, FramedSocket};
 use bytes::Buf;
 use headcount_net::Stream;
 use headcount_node::CachedConfig;
-use headcount_replication::Capability;
 use std::cell::RefCell;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::task::yield_now;
@@ -96,8 +95,7 @@ fn pull(connection: &PeerConnection, outbox: &mut WriteBuffer, may_shorten: bool
     let of_single_server =
         connection.shared.node.single_server.take_frames(connection.peer, connection.id);
     connection.shared.engine(|engine, now| {
-        outbox.writer.shortens =
-            may_shorten && engine.inspection().peer_knows(connection.peer, Capability::ShortFrames);
+        outbox.writer.shortens = may_shorten;
         outbox.writer.bundles = engine.traffic().takes_bundles(connection.peer);
         if outbox.writer.bundles && (connection.signals.has_posts() || !of_single_server.is_empty())
         {

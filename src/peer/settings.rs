@@ -59,12 +59,7 @@ pub fn make_standalone_cluster(config: &Config, me: Replica) -> Cluster {
 }
 
 fn standalone_settings(config: &Config, id: NodeIdentity) -> ReplicationSettings {
-    ReplicationSettings {
-        seeds: Vec::new(),
-        tick_ms: STANDALONE_TICK_MS,
-        grace_ms: 0,
-        ..settings(config, id)
-    }
+    ReplicationSettings { seeds: Vec::new(), tick_ms: STANDALONE_TICK_MS, ..settings(config, id) }
 }
 
 fn identity(
@@ -127,7 +122,6 @@ pub(crate) fn settings(config: &Config, id: NodeIdentity) -> ReplicationSettings
         forget_after_ms: u64::from(config.node_forget_after_s) * 1000,
         max_stamp_ahead_ms: config.cluster_clocks.max_stamp_ahead_ms.into(),
         // Clocks cannot differ by more: writes with stamps further ahead are refused.
-        grace_ms: config.cluster_clocks.max_stamp_ahead_ms.into(),
         clock_warning_ms: config.cluster_clocks.warning_ms.into(),
         node_timeout_ms: config.cluster_node_timeout_ms.into(),
         databases: u16::try_from(config.databases).unwrap_or(u16::MAX),

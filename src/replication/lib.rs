@@ -11,7 +11,6 @@
 mod absence;
 mod anti_entropy;
 mod caller;
-mod capabilities;
 mod compat;
 mod engine;
 mod folding;
@@ -39,7 +38,6 @@ mod versions;
 mod wire;
 
 pub use caller::{Affected, ConnectionId, Dial, InputFault, Now};
-pub use capabilities::{Capabilities, Capability};
 pub use engine::{
     Administration, Durability, Failover, Handles, Handshakes, Inspection, Persistence,
     ReplicationEngine, Roles, Traffic, Tunnels,
@@ -52,7 +50,7 @@ pub use identity::ReplicaIdentity;
 pub use journal::replay::{self, JournalReplay};
 pub use journal::saving::{self, Saving, StateBlock};
 pub use journal::{JournalRecord, RecordGroup, ReplicaState, without_states};
-pub use peers::{ClockOffset, MemberCapabilities};
+pub use peers::ClockOffset;
 pub use progress::{Copies, DrainProgress};
 pub use recorder::EventRecorder;
 pub use roster::{NoSuccessor, Roster, RosterEntry};

@@ -4,8 +4,8 @@ use headcount_base::NodeId;
 use headcount_config::{Config, Prefixes};
 use headcount_crdt::ScanBudget;
 
-/// Bounds of the interval of heartbeats. Every release closes a connection after 1.5 s of silence
-/// at the earliest.
+/// Bounds of the interval of heartbeats. A peer closes a connection after 1.5 s of silence at the
+/// earliest.
 const HEARTBEAT_MS_MIN: u64 = 200;
 const HEARTBEAT_MS_MAX: u64 = 500;
 
@@ -88,9 +88,6 @@ pub struct ReplicationSettings {
     pub forget_after_ms: u64,
     /// Stamps that are more than this ahead of this node's clock are refused.
     pub max_stamp_ahead_ms: u64,
-    /// Minimum time for which an expired key incarnation is kept. It has to exceed the difference
-    /// between any two clocks.
-    pub grace_ms: u64,
     /// The node warns of a peer's clock that is off by more than this.
     pub clock_warning_ms: u64,
     /// A member that is silent for longer than this is declared down.
@@ -143,7 +140,6 @@ impl ReplicationSettings {
             scrub_interval_ms: u64::MAX,
             forget_after_ms: 60_000,
             max_stamp_ahead_ms: 60_000,
-            grace_ms: 60_000,
             clock_warning_ms: 500,
             syncs_before_sending: false,
             node_timeout_ms: 5_000,

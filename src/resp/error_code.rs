@@ -118,8 +118,6 @@ known_errors! {
     NoLinearizableKeys = ["ERR there are no linearizable keys"] ": linearizable-prefix is not set",
     /// The command cannot be used on a linearizable key in this context.
     LinearizableKey = ["ERR linearizable keys "],
-    /// The reply also names the node and what it lacks.
-    EarlierRelease = "ERR node " ["runs a release without"],
     MergeNeedsTombstones = ["ERR MERGE needs"] " a node that keeps tombstones: set appendonly or \
         cluster-port",
     /// The server has dropped tombstones since DUMP, so the key may have been deleted.
@@ -134,8 +132,6 @@ known_errors! {
     LoadingFromPeers = ["LOADING Headcount is loading"] " the dataset from its peers",
     LoadingFromDisk = ["LOADING Redis is loading"] " the dataset in memory",
     GroupDown = ["CLUSTERDOWN no node of group"],
-    /// Only 4b6f60f8 sends this error.
-    KeysMoving = ["TRYAGAIN the keys are moving"],
     /// EXECABORT quotes this error.
     CrossSlot = "CROSSSLOT " ["Keys in request don't hash"] " to the same slot",
     /// FUNCTION LOAD puts the name of the library before this text.

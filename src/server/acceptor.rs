@@ -16,7 +16,6 @@ use headcount_net::tcp::{self, Probes};
 use headcount_node::clients::flag;
 use headcount_node::clock::unix_ms;
 use headcount_node::{CachedConfig, InternalClient, NewClient, Node, Origin, ThreadStats};
-use headcount_replication::handshake::Forwarder;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -80,11 +79,7 @@ impl Acceptor {
                 .register(addr, String::new(), false)
                 .inspect(|it| it.client.set_flag(headcount_node::client_flag::MONITORING, true))
                 .map(client),
-            Origin::Node(forwarder) if forwarder.is_link => Some(ConnectionKind::Link(forwarder)),
-            Origin::Node(Forwarder { node, .. }) => {
-                let stand_in = self.node.clients.register_forwarded(node);
-                Some(client(ClientRegistration { node: self.node.clone(), client: stand_in }))
-            }
+            Origin::Node(forwarder) => Some(ConnectionKind::Link(forwarder)),
         };
         // Without a registration, the socket is closed.
         if let Some(caller) = caller {

@@ -4,7 +4,6 @@
 pub mod backup;
 pub mod cli;
 pub mod compare;
-mod compat;
 pub mod container;
 pub mod data_directory;
 pub mod demo;

@@ -6,7 +6,6 @@ mod metering;
 use std::time::Duration;
 
 use headcount_client::Client;
-use headcount_needs::needs;
 use rustix::process::Signal;
 
 use crate::forwarding::{assert_error, await_blocked, call, in_order, last, pipeline, reply, send};
@@ -15,7 +14,6 @@ use crate::linearizable::voters::Voters;
 use crate::nodes::Cluster;
 use crate::proxy::Way;
 use crate::support::{eventually, free_port};
-use crate::upgrade;
 
 /// The wrapper for calls that have to succeed.
 const SYNCED: &str = "SYNCED 600000";
@@ -225,20 +223,4 @@ fn http_reads_take_a_timeout() {
         assert_eq!(response.status(), "503", "{path}");
         assert!(response.json()["error"].as_str().is_some_and(|it| it.starts_with("NOTSYNCED")));
     }
-}
-
-#[needs("release-before-synced")]
-#[test]
-fn a_node_of_an_earlier_release_is_named_until_it_is_upgraded() {
-    let mut cluster = Cluster::planned(&[]);
-    upgrade::run(&mut cluster, 0, false, &[]);
-    upgrade::run(&mut cluster, 1, true, &[]);
-    let client = &mut cluster.server(0).connect();
-    call(&mut cluster.server(1).connect(), "INCR usage");
-    let text = format!("{} runs a release without SYNCED", name(&cluster, 1));
-    await_refusal(client, "GET usage", &text);
-    cluster.converge();
-    cluster.stop(1);
-    upgrade::run(&mut cluster, 1, false, &[]);
-    assert_eq!(synced(client, "GET usage"), "\"1\"");
 }

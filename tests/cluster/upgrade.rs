@@ -1,10 +1,11 @@
 //! Clusters in which some nodes run this build, and others the released program whose absolute path
-//! is in `HEADCOUNT_TESTS_RELEASE`. A test is ignored if that release lacks its feature.
+//! is in `HEADCOUNT_TESTS_RELEASE`. That is the last release, except for `too_old`.
 //! `forwarding::upgrade` has the tests with several groups.
 
 mod backups;
 mod features;
 mod stored_data;
+mod too_old;
 
 use std::thread;
 

@@ -3,7 +3,6 @@
 
 use crate::engines::{self, Node, at};
 use headcount_crdt::Deadline;
-use headcount_replication::message::{ControlMessage, KIND_CONTROL};
 use headcount_replication::{ConnectionId, EncodedFrame, FrameReader, InputFault, Now};
 use headcount_store::{KeyRef, Mode};
 use std::collections::BTreeMap;
@@ -15,14 +14,11 @@ const HOUR_MS: u64 = 3_600_000;
 struct Clocked {
     node: Node,
     ahead_ms: u64,
-    /// Whether the node acts as an older release, which does not announce whether it serves
-    /// clients.
-    is_old: bool,
 }
 
 impl Clocked {
     fn new(id: u32, ahead_ms: u64) -> Clocked {
-        Clocked { node: Node::new(id, 1, engines::WINDOW_BYTES), ahead_ms, is_old: false }
+        Clocked { node: Node::new(id, 1, engines::WINDOW_BYTES), ahead_ms }
     }
 
     fn now(&self, ms: u64) -> Now {
@@ -61,17 +57,9 @@ impl Clocked {
         self.node.engine.receive(&self.node.keyspace, connection, &frame, now).map(drop)
     }
 
-    /// Returns the next frame for a connection, as the node's release would send it.
     fn next_frame(&mut self, connection: ConnectionId) -> Option<EncodedFrame> {
-        std::iter::from_fn(|| self.node.engine.traffic().next_frame(connection))
-            .find(|frame| !self.is_old || !is_notice(frame))
+        self.node.engine.traffic().next_frame(connection)
     }
-}
-
-/// Whether a frame announces if its sender serves clients.
-fn is_notice(frame: &EncodedFrame) -> bool {
-    let message = ControlMessage::read(frame.payload()).filter(|_| frame.kind() == KIND_CONTROL);
-    matches!(message, Some(ControlMessage::Gossip(packet)) if packet.starts_with(&[0xff; 5]))
 }
 
 /// Nodes that dial each other again after a connection was closed.
@@ -169,8 +157,6 @@ impl Mesh {
 #[test]
 fn a_clock_that_jumps_ahead_changes_no_stamps() {
     let mut mesh = Mesh::new(vec![Clocked::new(1, 0), Clocked::new(2, 0)]);
-    // Older releases accept these stamps as well.
-    mesh.nodes[0].is_old = true;
     mesh.run(0..1_000);
     mesh.nodes[1].ahead_ms = HOUR_MS;
     mesh.nodes[1].count(1_000);
@@ -204,30 +190,9 @@ fn writes_of_a_clock_that_was_ahead_are_accepted_once_it_is_right() {
     mesh.all_show(["2", "later"], 8_000);
 }
 
-/// The older release would refuse the stamps of nodes that had accepted stamps from the future.
-#[test]
-fn stamps_of_the_future_do_not_spread_where_an_older_release_is_connected() {
-    let nodes =
-        [0, 0, HOUR_MS].into_iter().zip(1..).map(|(ahead_ms, id)| Clocked::new(id, ahead_ms));
-    let mut mesh = Mesh::new(nodes.collect());
-    mesh.nodes[1].is_old = true;
-    mesh.nodes[2].count(0);
-    mesh.run(0..2_000);
-    mesh.nodes[2].ahead_ms = 0;
-    mesh.run(2_000..6_000);
-    mesh.nodes[0].set(b"text", 6_000);
-    assert_eq!(mesh.nodes[0].shows(6_000), ["", "text"]);
-    assert!(mesh.nodes[0].node.keyspace.last_stamp().time() < at(7_000).wall_ms);
-    // The node with the older release is upgraded.
-    mesh.nodes[1].is_old = false;
-    mesh.run(6_000..9_000);
-    mesh.all_show(["1", "text"], 9_000);
-}
-
 #[test]
 fn nodes_whose_clocks_were_all_ahead_go_on_together() {
     let mut mesh = Mesh::new(vec![Clocked::new(1, HOUR_MS), Clocked::new(2, HOUR_MS)]);
-    mesh.nodes[0].is_old = true;
     mesh.run(0..1_000);
     mesh.nodes[0].set(b"ahead", 1_000);
     mesh.run(1_000..2_000);

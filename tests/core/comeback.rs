@@ -40,7 +40,6 @@ fn node(node: u32) -> (ReplicationEngine, Keyspace) {
         scrub_interval_ms: u64::MAX,
         forget_after_ms: 1 << 40,
         max_stamp_ahead_ms: 60_000,
-        grace_ms: 60_000,
         clock_warning_ms: 500,
         syncs_before_sending: false,
         node_timeout_ms: 3_000,

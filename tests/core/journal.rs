@@ -32,7 +32,6 @@ fn settings(epoch: u32) -> ReplicationSettings {
         incarnation: 1,
         address: String::new(),
         tick_ms: 1_000,
-        grace_ms: 0,
         databases: 4,
         survives: true,
         ..alone

@@ -151,14 +151,11 @@ fn mesh_with_large_hash() -> Mesh {
 }
 
 #[test]
-fn the_deletion_is_short_unless_an_earlier_release_has_to_read_it() {
-    for is_readable in [true, false] {
-        let (mesh, mut batch) = (mesh_with_large_hash(), Encoder::new(Stamp::at_ms(START_MS)));
-        mesh.nodes[0].set_stamps_deadlines(is_readable);
-        assert!(on(&mesh, 0, |keys, key| keys.delete(key)));
-        mesh.nodes[0].drain_states(START_MS, &mut |drained| batch.key(drained.state));
-        assert_eq!(batch.finish().len() < 100, is_readable);
-    }
+fn the_deletion_is_short() {
+    let (mesh, mut batch) = (mesh_with_large_hash(), Encoder::new(Stamp::at_ms(START_MS)));
+    assert!(on(&mesh, 0, |keys, key| keys.delete(key)));
+    mesh.nodes[0].drain_states(START_MS, &mut |drained| batch.key(drained.state));
+    assert!(batch.finish().len() < 100);
 }
 
 #[test]

@@ -34,6 +34,7 @@ mod peer_engine;
 mod peer_frames;
 mod peer_handshake;
 mod pop_records;
+mod protocol_versions;
 mod quiet_cluster;
 mod quiet_groups;
 mod readiness;

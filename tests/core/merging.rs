@@ -156,10 +156,9 @@ fn a_newcomer_asks_for_what_was_collected_before_it_came() {
 /// not end the incarnation that was started since.
 #[test]
 fn a_life_that_has_ended_does_not_end_what_was_created_again() {
-    let grace_ms = 1_000;
     let mut mesh = Mesh::default();
     for node in [1, 2] {
-        mesh.join(Node::with(ReplicationSettings { grace_ms, ..settings(node, node) }, 0), 0);
+        mesh.join(Node::with(settings(node, node), 0), 0);
     }
     mesh.run(0..2_000);
     mesh.nodes[0].count(b"k", 2_000);

@@ -41,7 +41,6 @@ fn node(id: u32) -> Node {
         scrub_interval_ms: u64::MAX,
         forget_after_ms: 1 << 40,
         max_stamp_ahead_ms: 60_000,
-        grace_ms: 60_000,
         clock_warning_ms: 500,
         syncs_before_sending: false,
         node_timeout_ms: 3_000,
@@ -299,7 +298,7 @@ fn an_answer_by_names_is_bounded() {
     for (_, name) in &names {
         b.set(name, &[0; 600_000]);
     }
-    assert_eq!(ask_named(&mut b, names), (2, 2));
+    assert_eq!(ask_named(&mut b, names), (1, 1));
 }
 
 #[test]

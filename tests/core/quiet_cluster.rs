@@ -2,10 +2,9 @@
 //! tick only if something is due, and acknowledge at once only if somebody waits.
 
 use crate::engines::mesh::Mesh;
-use crate::engines::{Node, at, deliver, dial, hand_over, run, settings};
+use crate::engines::{Node, at, deliver, settings};
 use headcount_base::NodeId;
-use headcount_replication::message::ControlMessage;
-use headcount_replication::{ClientAddress, Copies, ReplicationSettings, Service};
+use headcount_replication::{Copies, ReplicationSettings};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 use std::task::{Context, Wake, Waker};
@@ -122,29 +121,6 @@ fn peers_acknowledge_at_once_only_if_somebody_waits() {
     mesh.nodes[0].tick(4_161);
     mesh.run_on_demand(4_161..4_162);
     assert_eq!(progress.confirmed_by(drain, Copies::Nodes), 2);
-}
-
-/// Such a node does not say when a client waits.
-#[test]
-fn a_node_of_an_earlier_release_gets_every_acknowledgement_at_once() {
-    let (mut old, mut new) = (Node::with(settings(1, 1), 0), Node::with(settings(2, 2), 0));
-    dial(&mut old, &mut new, 1, 0).expect("it may come");
-    dial(&mut new, &mut old, 2, 0).expect("it may come");
-    run(&mut old, &mut new, [1, 2], 0..1_051);
-    let notice = (Service::Since(1), ClientAddress::default(), 0u16, 7u8);
-    let notice = [&[0xff; 5][..], &postcard::to_stdvec(&notice).expect("bytes")].concat();
-    deliver(&ControlMessage::Gossip(notice).to_frame(), &mut new, 1, 1_050);
-    new.tick(1_060);
-    hand_over(&mut new, &mut old, 2, 1_060);
-
-    old.count(b"views", 1_070);
-    let drain = old.engine.handles().progress.ticket();
-    old.tick(1_070);
-    hand_over(&mut old, &mut new, 1, 1_070);
-    assert!(new.is_due(1_070));
-    new.tick(1_070);
-    hand_over(&mut new, &mut old, 2, 1_070);
-    assert_eq!(old.engine.handles().progress.confirmed_by(drain, Copies::Nodes), 1);
 }
 
 /// Nobody has the first batch of a removed node, and one member has the second.

@@ -4,7 +4,7 @@ use crate::engines::mesh::{Mesh, Sent};
 use crate::engines::{Node, WINDOW_BYTES, at, deliver, hand_over, settings};
 use headcount_base::{NodeId, key_slot};
 use headcount_replication::message::{ControlMessage, KIND_BATCH, KIND_STATES};
-use headcount_replication::{ClientAddress, Copies, ReplicationSettings, Service, Status};
+use headcount_replication::{Copies, ReplicationSettings, Status};
 use std::ops::Range;
 
 /// By this time the rounds with which nodes begin have ended.
@@ -176,20 +176,6 @@ fn batches_are_dropped_without_reports_of_other_groups() {
         }
     }
     assert_eq!(status(&mesh, 0, BEGUN_MS + 3_000).window_bytes, 0);
-}
-
-#[test]
-fn a_node_of_an_earlier_release_gets_every_batch_and_report() {
-    let mut mesh = two_groups(1, WINDOW_BYTES);
-    let notice = (Service::Since(1), ClientAddress::default(), 0u16, 7u8, true);
-    let notice = [&[0xff; 5][..], &postcard::to_stdvec(&notice).expect("bytes")].concat();
-    let (_, connection) = mesh.nodes[2].engine.traffic().outgoing_connections()[0];
-    let notice = ControlMessage::Gossip(notice).to_frame();
-    deliver(&notice, &mut mesh.nodes[0], connection, BEGUN_MS);
-    let sent = count_during(&mut mesh, BEGUN_MS..BEGUN_MS + 2_000);
-    assert_eq!(between(&sent, 0, 2).filter(is_batch).count(), 400);
-    assert!(between(&sent, 0, 2).all(|sent| sent.frame.kind() <= 3));
-    assert!(between(&sent, 0, 2).filter(is_report).count() >= 2);
 }
 
 /// The new group's round with the first node stalls, so the move does not end.

@@ -362,11 +362,7 @@ fn a_node_that_kept_its_state_does_not_wait_long() {
 fn handles_of_an_engine_outlive_its_resumption() {
     let b = newcomer(&["node-1:7000"], MET_MS);
     let mut node = Node::with(b.engine.settings().clone(), 2_100);
-    let before = (
-        node.engine.handles().progress,
-        node.engine.handles().collected,
-        node.engine.handles().capabilities,
-    );
+    let before = (node.engine.handles().progress, node.engine.handles().collected);
     let (readiness, stalls) = (node.engine.handles().readiness, node.engine.handles().stalls);
     let (slot_table, role) =
         (node.engine.handles().slot_table, node.engine.roles().primary_role().clone());
@@ -375,7 +371,6 @@ fn handles_of_an_engine_outlive_its_resumption() {
         .expect("its state");
     assert!(Arc::ptr_eq(&before.0, &node.engine.handles().progress));
     assert!(Arc::ptr_eq(&before.1, &node.engine.handles().collected));
-    assert!(Arc::ptr_eq(&before.2, &node.engine.handles().capabilities));
     assert!(Arc::ptr_eq(&readiness, &node.engine.handles().readiness));
     assert!(Arc::ptr_eq(&stalls, &node.engine.handles().stalls));
     assert!(Arc::ptr_eq(&slot_table, &node.engine.handles().slot_table));

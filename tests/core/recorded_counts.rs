@@ -8,7 +8,6 @@ use headcount_config::Config;
 use headcount_crdt::{Field, Kind};
 use headcount_store::{HashEdit, KeyRef, Keys, MINUTE_MS, Missing, Mode, Resolution, Scope};
 use proptest::prelude::*;
-use std::sync::atomic::Ordering::Relaxed;
 
 const NODES: usize = 3;
 /// Numbers of other fields: none, a table, a table that keeps the bounds of its stamps, and a
@@ -83,7 +82,6 @@ impl World {
         world.config.apply("history-prefix", &[prefix]).expect("a prefix");
         for node in &world.mesh.nodes {
             node.recording.configure(&world.config);
-            node.recording.members_read_lone_minutes.store(true, Relaxed);
         }
         let mut keys = world.open(0);
         for field in 0..age {

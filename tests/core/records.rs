@@ -42,7 +42,6 @@ fn settings() -> ReplicationSettings {
         incarnation: 1,
         address: String::new(),
         tick_ms: 1_000,
-        grace_ms: 0,
         databases: DATABASES,
         survives: true,
         ..alone

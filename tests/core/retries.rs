@@ -402,7 +402,7 @@ fn a_run_stays_cancelled_after_the_flushed_one_was_collected() {
     ]);
 }
 
-/// Nodes change the form of their tokens one after the other, when the last released node has gone.
+/// The reply of one run may be large, and that of another small.
 #[test]
 fn a_retry_is_recognised_across_the_forms_of_tokens() {
     for forms in [[true, false], [false, true]] {

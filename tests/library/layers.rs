@@ -31,7 +31,7 @@ const INSIDES: &[Inside] = &[
         layers: &[
             &["caller", "progress", "settings"],
             &["timeline"],
-            &["capabilities", "slot_map"],
+            &["slot_map"],
             &["compat"],
             &["wire"],
             &["groups"],
@@ -52,7 +52,7 @@ const INSIDES: &[Inside] = &[
         layers: &[
             &["cli", "data_directory"],
             &["remote"],
-            &["backup", "compat", "transfer"],
+            &["backup", "transfer"],
             &["compare", "dump", "export", "import", "rebalance", "restore", "status"],
             &["follow", "scale"],
             &["container", "demo"],

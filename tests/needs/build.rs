@@ -18,9 +18,7 @@ fn main() {
 /// Runs the probes of the released program, or all others. Returns the names of those that fail.
 fn failing(of_release: bool) -> String {
     let succeeds = |script: &str| {
-        let script =
-            format!(r#"release_has() {{ "${RELEASE}" --help | grep "^  --$1 "; }}; {script}"#);
-        Command::new("sh").args(["-c", &script]).output().is_ok_and(|it| it.status.success())
+        Command::new("sh").args(["-c", script]).output().is_ok_and(|it| it.status.success())
     };
     let probes = PROBES.iter().filter(|(name, _)| name.starts_with("release") == of_release);
     let missing = probes.filter(|(_, script)| !succeeds(script)).map(|(name, _)| *name);

@@ -16,11 +16,7 @@ const PROBES: &[(&str, &str)] = &[
     // Only root may create a network namespace outside a user namespace.
     ("root", "unshare --net sh -c 'ip link add lan type bridge && ip link add type veth'"),
     ("netem", "unshare --net tc qdisc add dev lo root netem delay 1ms"),
-    // docs/operate/upgrading.md says which release has which directive.
-    ("release", r#"test -n "$HEADCOUNT_TESTS_RELEASE""#),
-    ("release-before-groups", "release_has port && ! release_has cluster-group"),
-    ("release-with-groups", "release_has cluster-group"),
-    ("release-with-sessions", "release_has cluster-group && ! release_has primary-prefix"),
-    ("release-before-synced", "release_has port && ! release_has cluster-region"),
-    ("release-with-primary", "release_has primary-prefix"),
+    // All releases before 0.5.0 call themselves 0.1.0.
+    ("release", r#""$HEADCOUNT_TESTS_RELEASE" --version | grep -v ' 0[.]1[.]0'"#),
+    ("release-too-old", r#""$HEADCOUNT_TESTS_RELEASE" --version | grep ' 0[.]1[.]0'"#),
 ];

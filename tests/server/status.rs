@@ -81,33 +81,20 @@ fn watching_outlasts_a_restart() {
     await_status("ok");
 }
 
-/// Runs the subcommand against a mock of an earlier release, whose peer has this client port.
-fn status_of_earlier_release(peer_port: u16) -> (Option<i32>, String, String) {
+#[test]
+fn a_server_of_a_release_before_0_5_0_is_refused() {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let port = listener.local_addr().expect("an address").port();
     let mock = std::thread::spawn(move || {
         let mut client = BufReader::new(listener.accept().expect("a client").0);
-        while let Ok(Reply::Array(words)) = read_reply(&mut client) {
-            let text = match &words[..] {
-                [_] => "node_id:01\r\npeer0:node=02,health=alive,link=up\r\n".to_owned(),
-                [_, Reply::Bulk(word)] if word == b"NODES" => format!("02 127.0.0.1:{peer_port}@1"),
-                _ => String::new(),
-            };
+        while let Ok(Reply::Array(_)) = read_reply(&mut client) {
+            let text = "headcount_version:0.1.0\r\n";
             write!(client.get_mut(), "${}\r\n{text}\r\n", text.len()).expect("a reply");
         }
     });
-    let result = status(port, &[]);
+    let (code, _, errors) = status(port, &[]);
     mock.join().expect("the mock to end");
-    result
-}
-
-#[test]
-fn an_upgraded_node_is_asked_in_place_of_an_earlier_release() {
-    let upgraded = Server::headcount(&["--appendfsync", "no"]);
-    let (code, screen, _) = status_of_earlier_release(upgraded.port);
-    assert!(code == Some(0) && screen.starts_with("All is well\n"), "{screen}");
-    let (code, screen, _) = status_of_earlier_release(free_port());
-    assert!(code == Some(1) && screen.contains("runs an earlier release"), "{screen}");
+    assert!(code == Some(1) && errors.contains("runs a release before 0.5.0"), "{errors}");
 }
 
 #[test]

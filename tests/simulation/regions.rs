@@ -6,7 +6,7 @@ use crate::engines::at;
 use crate::simulator::profiles::{REGIONS, REGIONS_AND_MOVES};
 use crate::simulator::runner::explore;
 use headcount_crdt::{Deadline, MemberDeadline};
-use headcount_replication::{Capability, Copies};
+use headcount_replication::Copies;
 use headcount_store::Missing;
 use world::World;
 
@@ -261,8 +261,7 @@ fn the_offers_of_deadlines_stay_in_use_while_a_far_node_joins() {
     let mut world = World::start(1, &[0, 1], true);
     let new = world.add(2);
     world.run_with(4_000, |world| {
-        let capabilities = |node| world.node(node).engine.handles().capabilities;
-        assert!((0..new).all(|node| capabilities(node).all_read(Capability::DeadlineOffers)));
+        assert!((0..new).all(|node| world.node(node).keyspace.stamps_deadlines()));
     });
     assert!(world.serves(new));
 }

@@ -3,10 +3,8 @@
 use super::{BAD_CURSOR, BAD_PAYLOAD, BASE, READS, WRITES, check_reads_all, check_writes_all};
 use crate::request::linearizable::submit;
 use crate::shared::backup_page::{AFTER, NO_CURSOR};
-use crate::shared::known_types::check_linearizable_backups;
 use crate::shared::linearizable_command::{
-    LinearizableCommand, LinearizableRequest, NO_QUORUM, RESTORE_NAME, ReplyShape, Translated,
-    value,
+    LinearizableCommand, LinearizableRequest, NO_QUORUM, ReplyShape, Translated, value,
 };
 use crate::table::{Command, Flags, KeySpec, Route};
 use crate::{After, Call, CommandError};
@@ -33,7 +31,7 @@ pub(super) const DUMP: Command = Command {
 };
 
 pub(super) const RESTORE: Command = Command {
-    name: RESTORE_NAME,
+    name: "linearizable.restore",
     arity: 3,
     flags: Flags::WRITE.or(Flags::DENYOOM).or(Flags::DANGEROUS),
     keys: &[KeySpec::first(&["RW", "access", "insert"])],
@@ -64,7 +62,6 @@ const OTHER_PREFIX: CommandError = CommandError::fixed(
 fn dump(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let consensus = call.node.consensus.as_deref().ok_or(NO_PREFIX)?;
     check_reads_all(call)?;
-    check_linearizable_backups(call.node)?;
     let after = match &call.args[1] {
         NO_CURSOR => None,
         cursor => Some(Name::from_slice(cursor.strip_prefix(AFTER).ok_or(BAD_CURSOR)?)),

@@ -2,11 +2,6 @@
 //! batch.
 
 use super::*;
-use crate::request::key_positions::nested_command;
-use crate::shared::known_types::{check_linearizable_backups, check_type};
-use crate::shared::linearizable_command::RESTORE_NAME;
-use crate::table::CommandGroup;
-use headcount_store::Kind;
 
 impl Batch<'_, '_> {
     /// Whether a command has a linearizable key.
@@ -40,14 +35,7 @@ impl Batch<'_, '_> {
         self.stopwatch.before(entry, false, self.thread_stats);
         let silent = take_silence(session);
         let now_ms = headcount_node::clock::unix_ms();
-        // Another node may have to run the command.
-        let run = nested_command(entry.command, args).unwrap_or(entry);
-        let is_known = match run.command.group {
-            CommandGroup::Limit => check_type(self.node, Kind::Limit),
-            _ if run.command.name == RESTORE_NAME => check_linearizable_backups(self.node),
-            _ => Ok(()),
-        };
-        let asked = is_known.and_then(|()| linearizable::ask(session, entry, args, now_ms, silent));
+        let asked = linearizable::ask(session, entry, args, now_ms, silent);
         if !silent && let Err(CommandError::Reply(text)) = &asked {
             ReplyWriter::new(out, session.protocol).error(text);
             self.node.stats.error(text);

@@ -159,7 +159,6 @@ fn cluster() -> Cluster {
         scrub_interval_ms: u64::MAX,
         forget_after_ms: 60_000,
         max_stamp_ahead_ms: 60_000,
-        grace_ms: 60_000,
         clock_warning_ms: 500,
         syncs_before_sending: false,
         node_timeout_ms: 5_000,

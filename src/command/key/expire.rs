@@ -4,12 +4,11 @@ use super::expire_condition::ExpireCondition;
 use super::{FIRST, linearizable};
 use crate::shared::direct::{DirectCall, DirectEffect, valid};
 use crate::shared::key_deadline::end_at;
-use crate::shared::known_types::uses_encoding;
+use crate::shared::races::has_several_writers;
 use crate::shared::time_unit::{TimeOption, invalid_expire_time};
 use crate::table::{Command, Flags, KeySpec, Route};
 use crate::{Call, CommandError};
 use headcount_base::number::parse_i64;
-use headcount_replication::Capability;
 use headcount_store::{AccessError, EventClasses, Mode};
 
 pub(crate) const EXPIRE: Command = Command {
@@ -80,7 +79,7 @@ fn set_deadline(
         Some(current_ms) if condition.allows(current_ms, at_ms) => {
             end_at(call.keys, key, Some(u64::try_from(at_ms).unwrap_or(0)))
         }
-        None if uses_encoding(call.node, Capability::DeadlineOffers, key.name) => {
+        None if has_several_writers(call.node, key.name) => {
             let (offered_ms, asked_ms) =
                 (call.keys.offered_deadline(key), u64::try_from(at_ms).unwrap_or(0));
             if condition.allows(offered_ms, at_ms) {

@@ -4,7 +4,6 @@ use super::restore::value_in;
 use crate::registry;
 use crate::request::refusal::fits;
 use crate::shared::hll_registers::merge;
-use crate::shared::known_types::check_type;
 use crate::table::{Command, Flags, KeySpec, Route};
 use crate::{Args, Call, CommandError};
 use headcount_base::double::parse_f64;
@@ -61,9 +60,6 @@ fn guest(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         b"setbit" | b"bitfield" | b"pfadd" => run_in_place(call, key, guest, &name)?,
         _ => {
             let (change, class, event) = parse(&name, args)?;
-            if matches!(change, ExternalChange::WriteParts { .. }) {
-                check_type(call.node, Kind::Stream)?;
-            }
             if let ExternalChange::Delete { unless_renewed } = change {
                 check_deletable(call, key, guest, unless_renewed)?;
             }

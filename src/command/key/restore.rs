@@ -1,7 +1,6 @@
 //! RESTORE and RESTORE-ASKING: create a key from the payload of DUMP.
 
 use super::redis_payload;
-use crate::shared::known_types::check_type;
 use crate::shared::payload_checks::check_not_ahead;
 use crate::table::{Command, Flags, KeySpec, Route};
 use crate::{Args, Call, CommandError};
@@ -10,7 +9,7 @@ use headcount_base::number::parse_i64;
 use headcount_node::clock::unix_ms;
 use headcount_replication::{Loss, NotAdmitted, Payload, PayloadError};
 use headcount_resp::KnownError;
-use headcount_store::{EventClasses, KeyRef, Kind, NotMerged, Value};
+use headcount_store::{EventClasses, KeyRef, NotMerged, Value};
 
 pub(crate) const RESTORE: Command = Command {
     name: "restore",
@@ -134,9 +133,6 @@ fn restore_key(call: &mut Call<'_, '_>, options: RestoreKeyOptions) -> Result<()
     }
     let ttl_ms = u64::try_from(call.integer(2)?).map_err(|_| INVALID_TTL)?;
     let dumped = Dumped::open(&call.args[3])?;
-    if let Some(kind) = dumped.kind() {
-        check_type(call.node, kind)?;
-    }
     // A group that has lost its data has to see the counts that are overwritten. Otherwise they
     // would be added when a lost node returns, or when the backup is merged, too.
     if let Dumped::Payload(payload) = &dumped
@@ -182,15 +178,6 @@ impl Dumped {
                 let value = redis_payload::read(bytes)?.map(Dumped::Value);
                 value.map_or_else(|| checked(Err(error)), Ok)
             }
-        }
-    }
-
-    /// The type, if it is one that some members may not know.
-    fn kind(&self) -> Option<Kind> {
-        match self {
-            Dumped::Payload(payload) => payload.state.kind(payload.read_ms.get()),
-            Dumped::Value(Value::Stream(_)) => Some(Kind::Stream),
-            Dumped::Value(_) => None,
         }
     }
 

@@ -2,7 +2,6 @@
 
 use super::options::{LimitOptions, parse_limits};
 use crate::request::refusal::OUT_OF_MEMORY;
-use crate::shared::known_types::check_type;
 use crate::shared::linearizable_command::{
     LinearizableCommand, LinearizableRequest, ReplyShape, Translated, value,
 };
@@ -11,7 +10,7 @@ use headcount_base::Name;
 use headcount_base::limit::{LimitAnswer, LimitRequest, LimitUsage};
 use headcount_paxos::operation::Operation;
 use headcount_resp::ReplyWriter;
-use headcount_store::{EventClasses, KeyRef, Kind};
+use headcount_store::{EventClasses, KeyRef};
 use smallvec::SmallVec;
 
 /// Implements `LIMIT key maximum seconds [BY amount] [ID name] [FORCE]`.
@@ -104,15 +103,12 @@ fn take(
     Ok(answer)
 }
 
-/// Refuses to take anything if memory is exhausted, or if a member of the cluster does not know
-/// limits. Reservations can still be released.
+/// Refuses to take anything if memory is exhausted. Reservations can still be released.
 fn check(call: &Call<'_, '_>, takes_any: bool) -> Result<(), CommandError> {
-    let node = call.node;
-    let is_exhausted = || node.is_out_of_memory();
-    if takes_any && is_exhausted() {
+    if takes_any && call.node.is_out_of_memory() {
         return Err(CommandError::fixed(OUT_OF_MEMORY));
     }
-    check_type(node, Kind::Limit)
+    Ok(())
 }
 
 fn write(reply: &mut ReplyWriter<'_>, answer: &LimitAnswer) {

@@ -57,7 +57,7 @@ pub(crate) fn check(
 }
 
 /// As [`check`], by the user's rules alone, for keys that cannot hold events or history.
-pub fn check_rules(account: &Account, request: &ResolvedRequest<'_>) -> Result<(), Denied> {
+pub(crate) fn check_rules(account: &Account, request: &ResolvedRequest<'_>) -> Result<(), Denied> {
     if account.is_unrestricted() {
         return Ok(());
     }
@@ -89,7 +89,7 @@ pub(crate) fn permit(
 }
 
 /// Whether the user may run the command and also read every key, which SORT needs for its patterns.
-pub fn may_read_any_key(account: &Account, request: &ResolvedRequest<'_>) -> bool {
+pub(crate) fn may_read_any_key(account: &Account, request: &ResolvedRequest<'_>) -> bool {
     let check =
         |request: &AclRequest<'_>| account.user().check_with_any_key(request, AccessMode::READ);
     account.is_unrestricted() || with_uses(request, check)

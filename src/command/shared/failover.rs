@@ -14,12 +14,7 @@ pub(crate) fn fail_over(
 ) -> Result<(), CommandError> {
     let Some(cluster) = &call.node.cluster else { return Err(unfit) };
     let asked = cluster.change(|engine, now| engine.failover().fail_over(group, to, now));
-    asked.map_err(|reason| match reason {
-        NoSuccessor::Unfit => unfit,
-        NoSuccessor::EarlierRelease(node) => CommandError::text(format!(
-            "ERR node {node:08x} runs a release without FAILOVER. Upgrade it, or restart the primary"
-        )),
-    })?;
+    asked.map_err(|NoSuccessor| unfit)?;
     call.reply.ok();
     Ok(())
 }

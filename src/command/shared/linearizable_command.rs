@@ -18,9 +18,6 @@ const UNKNOWN: &str =
     "UNKNOWN the command may or may not take effect. With a ONCE token it is safe to repeat it";
 pub(crate) const NO_QUORUM: &str = "NOQUORUM not enough voters can be reached; nothing was done";
 
-/// The command whose operation the nodes of earlier releases cannot read.
-pub(crate) const RESTORE_NAME: &str = "linearizable.restore";
-
 /// Number of integers in the reply of LIMIT.
 pub(crate) const LIMIT_NUMBERS: usize = 4;
 

@@ -2,11 +2,10 @@
 //! (HEXPIRE, HTTL, SEXPIRE, STTL …), KeyDB (EXPIREMEMBER, and TTL, PTTL and PERSIST with a member)
 //! and Dragonfly (FIELDTTL, FIELDEXPIRE).
 
-use crate::shared::known_types::uses_encoding;
+use crate::shared::races::has_several_writers;
 use crate::shared::time_unit::{TimeOption, TimeUnit, invalid_expire_time};
 use crate::{Args, Call, CommandError};
 use headcount_base::number::parse_i64;
-use headcount_replication::Capability;
 use headcount_resp::ReplyWriter;
 use headcount_store::{
     AccessError, EventClasses, KeyRef, Keys, Kind, MemberDeadlines, MemberExpiry,
@@ -149,9 +148,7 @@ fn offer(
     at_ms: u64,
 ) {
     let key = call.key(1);
-    if (0..names.len()).any(&is_missing)
-        && uses_encoding(call.node, Capability::MemberDeadlines, key.name)
-    {
+    if (0..names.len()).any(&is_missing) && has_several_writers(call.node, key.name) {
         let missing = names.iter().enumerate().filter(|(at, _)| is_missing(*at));
         let missing: Vec<&[u8]> = missing.map(|(_, name)| name).collect();
         call.keys.offer_member_deadlines(key, kinds, &missing, at_ms);

@@ -26,7 +26,7 @@ thread_local! {
 }
 
 /// Returns the cached script with this digest, in any letter case.
-pub fn find_by_digest(scripts: &Scripts, word: &[u8]) -> Option<Arc<Script>> {
+pub(crate) fn find_by_digest(scripts: &Scripts, word: &[u8]) -> Option<Arc<Script>> {
     find(scripts, word, |script| script.digest == *word, || scripts.find(&digest(word)?))
 }
 

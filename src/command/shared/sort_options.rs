@@ -5,7 +5,7 @@ use headcount_base::number::parse_i64;
 
 /// The sort key of SORT.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum By<'a> {
+pub(crate) enum By<'a> {
     Element,
     /// The value of the key or hash field that the pattern refers to.
     Pattern(&'a [u8]),
@@ -14,7 +14,7 @@ pub enum By<'a> {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SortOptions<'a> {
+pub(crate) struct SortOptions<'a> {
     pub(crate) by: By<'a>,
     pub(crate) alpha: bool,
     pub(crate) descending: bool,
@@ -68,7 +68,7 @@ pub(crate) fn parse(args: Args<'_>, may_store: bool) -> Result<SortOptions<'_>, 
 }
 
 /// Whether a valid request accesses keys that its arguments do not name.
-pub fn has_patterns(args: Args<'_>) -> bool {
+pub(crate) fn has_patterns(args: Args<'_>) -> bool {
     parse(args, true).is_ok_and(|options| {
         let by_key = matches!(options.by, By::Pattern(_));
         by_key || options.gets.iter().any(|pattern| pattern.contains(&b'*'))

@@ -1,11 +1,10 @@
 //! ZADD and ZINCRBY.
 
 use super::reply::reply_count;
-use crate::shared::known_types::uses_encoding;
+use crate::shared::races::has_several_writers;
 use crate::shared::recording::record_score;
 use crate::{Args, Call, CommandError};
 use headcount_base::double::parse_f64;
-use headcount_replication::Capability;
 use headcount_store::{EventClasses, Missing, ScoreRule, SortedEdit};
 use smallvec::SmallVec;
 
@@ -50,9 +49,7 @@ pub(super) fn zincrby(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 
 fn add(call: &mut Call<'_, '_>, preset: ZaddOptions) -> Result<(), CommandError> {
     let (mut options, pairs) = ZaddOptions::parse(call.args.from(2), preset)?;
-    if (options.greater || options.less)
-        && uses_encoding(call.node, Capability::ConditionalWrites, &call.args[1])
-    {
+    if (options.greater || options.less) && has_several_writers(call.node, &call.args[1]) {
         options.rule = if options.greater { ScoreRule::Highest } else { ScoreRule::Lowest };
     }
     let scores = parse_scores(pairs)?;

@@ -1,10 +1,10 @@
 //! XADD.
 
 use super::ids::NewId;
+use super::notify;
 use super::reply::reply_id;
 use super::tokens::Token;
 use super::trim::{Trim, TrimOptions};
-use super::{check_type, notify};
 use crate::{Args, Call, CommandError};
 use headcount_crdt::put_fields;
 use headcount_store::{EntryId, EntryIds, Missing, StreamEdit};
@@ -47,7 +47,6 @@ pub(super) fn xadd(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     if options.id == NewId::Given(EntryId::MIN) {
         return Err(ZERO);
     }
-    check_type(call)?;
     let (key, now_ms, ids) = (call.key(1), call.now_ms(), call.keys.entry_ids());
     let missing = if options.creates { Missing::Create } else { Missing::Skip };
     let add = |stream: &mut StreamEdit<'_>| options.add(stream, trim, ids, now_ms);

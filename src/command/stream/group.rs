@@ -2,7 +2,7 @@
 
 use super::consume::touch;
 use super::ids::parse_bound;
-use super::{check_type, notify};
+use super::notify;
 use crate::{Args, Call, CommandError, subcommand_refused};
 use headcount_base::number::parse_i64;
 use headcount_crdt::{Delivered, GroupProgress, PartKind, PartName};
@@ -63,7 +63,6 @@ pub(super) fn create(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     if !is_there && !creates {
         return Err(NO_STREAM);
     }
-    check_type(call)?;
     let start = parse_start(&call.args[4])?;
     let created = call.keys.edit_stream(key, Missing::Create, |stream| {
         if stream.view().all().has_group(group) {

@@ -20,11 +20,10 @@ mod xread;
 pub(crate) use xread::has_new_entries;
 pub(crate) use xread::serve;
 
+use super::Call;
 use super::table::common::{GROW, GROW_FAST, LOOKS, READS, REMOVES, SECOND, UPDATES, WRITE_FAST};
 use super::table::{Command, CommandGroup, Flags, KeyPositions, KeySpec, Route, help};
-use super::{Call, CommandError};
-use crate::shared::known_types;
-use headcount_store::{EventClasses, KeyRef, Kind};
+use headcount_store::{EventClasses, KeyRef};
 
 const READ: Flags = Flags::READONLY;
 const WAIT: Flags = Flags::BLOCKING.or(Flags::MOVABLEKEYS);
@@ -39,10 +38,6 @@ const BASE: Command = Command { group: CommandGroup::Stream, ..Command::routed(R
 const HELP: Command = Command { since: "5.0.0", group: CommandGroup::Stream, ..help::HELP };
 
 const RANDOM: &[&str] = &["nondeterministic_output"];
-
-fn check_type(call: &Call<'_, '_>) -> Result<(), CommandError> {
-    known_types::check_type(call.node, Kind::Stream)
-}
 
 /// Publishes an event of a stream.
 fn notify(call: &mut Call<'_, '_>, event: &'static str, key: KeyRef<'_>) {

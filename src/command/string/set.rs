@@ -3,12 +3,11 @@
 use super::condition::SetCondition;
 use super::expiry_options::{ExpiryOptions, deadline_ms};
 use super::value::reply_string;
-use crate::shared::known_types::uses_encoding;
+use crate::shared::races::has_several_writers;
 use crate::shared::time_unit::TimeOption;
 use crate::table::KeyAccess;
 use crate::{Args, Call, CommandError};
 use headcount_paxos::comparison::Relation;
-use headcount_replication::Capability;
 use headcount_store::{Deadline, EventClasses, KeyRef, Keys};
 
 /// The options after the value.
@@ -106,7 +105,7 @@ pub(super) fn write(keys: &mut Keys<'_>, key: KeyRef, value: &[u8], deadline: De
 
 /// As [`write()`], for a key that has to exist. The value is the argument at `index`.
 pub(super) fn update(call: &mut Call<'_, '_>, key: KeyRef, index: usize, deadline: Deadline) {
-    if !uses_encoding(call.node, Capability::ConditionalWrites, key.name) {
+    if !has_several_writers(call.node, key.name) {
         return write(call.keys, key, &call.args[index], deadline);
     }
     call.keys.update_string(key, &call.args[index], deadline);

@@ -16,8 +16,8 @@ impl<V: Value> Collection<V> {
     /// The next write would revive that dot only on the nodes that still have it.
     ///
     /// Members of sets have no value, but need the call in two cases. If a member was removed while
-    /// another node changed its deadline, the dot of that change is live, and some peers would keep
-    /// the member (see `compat`). And if an earlier dot has a later deadline, it would take
+    /// another node changed its deadline, the dot of that change is still live, and is removed
+    /// here. And if an earlier dot has a later deadline, it would take
     /// effect again on a peer that still has it, once a DEL here covers only the later dot.
     ///
     /// A member whose deadline is after `passed_ms` may still be live on another node. It moves to

@@ -1,8 +1,4 @@
-//! What collections do for nodes of earlier releases, which docs/operate/upgrading.md lists.
-//!
-//! f80affc and 7d72417 take the dot of a changed deadline (see `dots`) for an addition by another
-//! node. On them it keeps a removed member alive, until a later release also sends the removal of
-//! that dot ([`Collection::reset_expired`](super::Collection::reset_expired)).
+//! Reads the members that earlier releases have stored.
 
 use super::dots::Dot;
 

@@ -23,7 +23,7 @@ pub struct Ledger {
     pub deleted: u64,
 }
 
-/// The contents of one node's ledger part. 4b6f60f8 reads only `ledger`, which is encoded first.
+/// The contents of one node's ledger part. 4b6f60f8 has stored only `ledger`, which comes first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct NodeLedger {
     /// What the node has deleted, in all of its epochs.

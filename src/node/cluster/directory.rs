@@ -2,9 +2,7 @@
 //! serving threads read it, or wait for its changes, without the engine's lock.
 
 use headcount_base::{MonoMs, NodeId};
-use headcount_replication::{
-    Capability, Contact, Now, ReplicationEngine, RosterEntry, Service, Tunnel,
-};
+use headcount_replication::{Contact, Now, ReplicationEngine, RosterEntry, Service, Tunnel};
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::time::Duration;
@@ -49,8 +47,6 @@ pub struct Listing {
     pub tunnel: Option<Tunnel>,
     /// Whether the member reaches this node through a tunnel.
     pub dials_through_tunnel: bool,
-    /// Whether the member executes forwarded requests.
-    pub(crate) knows_forwarding: bool,
     /// Whether the member executes what this node forwards to its group.
     is_target: bool,
     /// Whether the member is the primary of its group, or the best one that is online.
@@ -123,7 +119,7 @@ impl Listings {
         let is_chosen =
             |it: &&Listing| if preference.wants_primary { it.is_first } else { it.is_target };
         let origin = preference.origin.and_then(|node| self.online(node));
-        let origin = origin.filter(|member| member.group == group && member.knows_forwarding);
+        let origin = origin.filter(|member| member.group == group);
         origin.or_else(|| self.of_group(group).find(is_chosen))
     }
 }
@@ -191,15 +187,11 @@ impl PeerDirectory {
             (engine.roles().roster(), engine.roles().primary_role().followed());
         let (owners_version, lacks_quorum) =
             (engine.inspection().slot_table().owners().version, roster.lacks_quorum);
-        let forwards =
-            |it: &RosterEntry| engine.inspection().peer_knows(it.node, Capability::Forwarding);
-        let is_usable = |it: &RosterEntry| it.is_online() && forwards(it);
         self.listings.send_if_modified(|listings| {
             let members = roster.others().map(|peer| Listing {
                 presence: presence(peer, listings.presence_of(peer.node), now.mono_ms, engine),
-                knows_forwarding: forwards(peer),
-                is_target: roster.target_in(&peer.group, is_usable) == Some(peer.node),
-                is_first: roster.first_of(&peer.group, is_usable) == Some(peer.node),
+                is_target: roster.target_in(&peer.group, RosterEntry::is_online) == Some(peer.node),
+                is_first: roster.first_of(&peer.group, RosterEntry::is_online) == Some(peer.node),
                 node: peer.node,
                 group: peer.group.clone(),
                 address: peer.address.clone(),

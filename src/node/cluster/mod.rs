@@ -17,8 +17,8 @@ use cross_slot::CrossSlotCommands;
 use directory::PeerDirectory;
 use headcount_base::{MonoMs, NodeId};
 use headcount_replication::{
-    DrainProgress, GcRecord, HandingOver, HealthReport, MemberCapabilities, Now, PrimaryRole,
-    PrimaryRoute, Readiness, ReplicationEngine, SlotTable, Stalls, Status, SyncedCalls,
+    DrainProgress, GcRecord, HandingOver, HealthReport, Now, PrimaryRole, PrimaryRoute, Readiness,
+    ReplicationEngine, SlotTable, Stalls, Status, SyncedCalls,
 };
 use headcount_store::{Keyspace, SlotSet};
 use meetings::Meetings;
@@ -65,8 +65,6 @@ pub struct Cluster {
     pub functions_drain: AtomicU64,
     /// Counts the commands that need keys of several slots.
     pub cross_slot: CrossSlotCommands,
-    /// What all members know. Commands read it without the engine's lock.
-    pub capabilities: Arc<MemberCapabilities>,
     /// Tells which tombstones were garbage-collected. DUMP and RESTORE read it while they hold a
     /// key, when they must not take the engine's lock.
     pub collected: Arc<GcRecord>,
@@ -100,7 +98,6 @@ impl Cluster {
             engine: Mutex::new(engine),
             progress: handles.progress,
             readiness: handles.readiness,
-            capabilities: handles.capabilities,
             collected: handles.collected,
             slot_table: handles.slot_table,
             stalls: handles.stalls,

@@ -11,7 +11,6 @@ use crate::{ConsensusStats, Node, ScriptKind};
 use headcount_base::{NodeId, UnixMs};
 use headcount_config::{Config, MaxmemoryPolicy};
 use headcount_net::Expiry;
-use headcount_replication::message::TrailingField;
 use headcount_replication::{
     HealthReport, KeyCounts, NodeStatistics, SharedSettings, Status, UserDigests,
 };
@@ -331,7 +330,7 @@ fn own_report(node: &Node, cluster: Option<&Status>, measured: &Measured) -> Hea
             primary_prefixes: config.one_address.primary_prefixes.to_vec(),
             single_server_view: config.one_address.single_server_view,
             users: measured.users.clone(),
-            recording: TrailingField(changed_directives(&config)),
+            recording: changed_directives(&config),
         }),
         is_recorder: node.keyspace.recording.status.lock().is_recorder,
     }

@@ -11,7 +11,6 @@
 
 mod away;
 mod board;
-mod compat;
 mod conflicts;
 mod disk;
 mod facts;

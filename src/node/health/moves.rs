@@ -5,7 +5,6 @@
 //! share the time that is left, and they stall together.
 
 use super::away::{is_away, is_quiet};
-use super::compat::STALLED_UNSEEN_MS;
 use super::facts::Facts;
 use super::text::name;
 use headcount_base::UnixMs;
@@ -121,9 +120,7 @@ impl Tracker {
         if !away.is_empty() {
             return Some(Stall::Away(away));
         }
-        let is_seen = receivers().all(|report| report.is_some());
-        let limit_ms = if is_seen { STALLED_MS } else { STALLED_UNSEEN_MS };
-        (facts.now_ms.since(self.advanced_ms) >= limit_ms).then(|| {
+        (facts.now_ms.since(self.advanced_ms) >= STALLED_MS).then(|| {
             let waits_for = status.moves_wait_for.first().map_or("this node's disk", |it| it);
             Stall::Idle { since_ms: self.advanced_ms, waits_for: waits_for.to_owned() }
         })
@@ -269,13 +266,10 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn the_progress_of_earlier_releases_is_unknown() {
-        let mut tracker = Tracker::default();
-        for now_s in [10, 100] {
-            let mut facts = moving(now_s, [0, 0]);
-            facts.details.retain(|node, _| *node == NodeId::new(0));
-            let (moves, stall) = tracker.follow(&facts);
-            assert_eq!((moves[0].percent, moves[0].seconds_left, stall), (None, None, None));
-        }
+    fn progress_is_unknown_until_the_receivers_have_reported() {
+        let mut facts = moving(10, [0, 0]);
+        facts.details.retain(|node, _| *node == NodeId::new(0));
+        let (moves, stall) = Tracker::default().follow(&facts);
+        assert_eq!((moves[0].percent, moves[0].seconds_left, stall), (None, None, None));
     }
 }

@@ -21,7 +21,6 @@ fn describe(MissingNode { node, address, lack, age_ms }: &MissingNode) -> String
                 "{name} has reached no node of its cluster in the {age} since its start"
             );
         }
-        Lack::EarlierRelease => return format!("{name} runs a release without SYNCED"),
         Lack::Loading => return format!("{name} is loading its data"),
         Lack::Disconnected => "is not connected",
         Lack::Unanswered => "has not answered",

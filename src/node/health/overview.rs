@@ -28,7 +28,6 @@ pub struct Overview {
     pub nodes: Vec<NodeOverview>,
     pub moves: Vec<Move>,
     /// The prefixes of the queried node, by their directives.
-    #[serde(default)]
     pub prefixes: BTreeMap<String, Vec<String>>,
     /// The regions, by name. JSON leaves out this list and the next two if they are empty.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -104,10 +103,8 @@ pub struct NodeOverview {
     /// Whether this is the queried node.
     pub is_self: bool,
     /// Whether the node is the primary of its group, if a directive gives that a role.
-    #[serde(default)]
     pub is_primary: bool,
     /// Whether the node writes the events and peaks of its group.
-    #[serde(default)]
     pub is_recorder: bool,
     /// Where clients reach the node without TLS, and with it.
     pub address: Option<String>,

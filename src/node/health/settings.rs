@@ -3,7 +3,6 @@
 
 use super::away::is_away;
 use super::board::Check;
-use super::compat::{never_reports, upgrade_advice};
 use super::facts::Facts;
 use super::rises::Rises;
 use super::text::{name, prefix_words, some_of};
@@ -39,7 +38,7 @@ pub(super) fn changed_directives(config: &Config) -> BTreeMap<String, String> {
 fn shared_directives(settings: &SharedSettings) -> Vec<(&'static str, String)> {
     let single_server = if settings.single_server_view { "yes" } else { "no" };
     let recording = NAMED_DEFAULTS.iter().map(|(name, default)| {
-        (*name, format!("\"{}\"", settings.recording.0.get(*name).unwrap_or(default)))
+        (*name, format!("\"{}\"", settings.recording.get(*name).unwrap_or(default)))
     });
     let primary = ("primary-prefix", prefix_words(&settings.primary_prefixes));
     [primary, ("single-server-view", single_server.to_owned())]
@@ -48,16 +47,16 @@ fn shared_directives(settings: &SharedSettings) -> Vec<(&'static str, String)> {
         .collect()
 }
 
-/// A node, and its settings if it reports them.
+/// A node, and its settings.
 struct Compared<'f> {
     name: String,
-    settings: Option<&'f SharedSettings>,
+    settings: &'f SharedSettings,
     directives: Vec<(&'static str, String)>,
 }
 
 impl<'f> Compared<'f> {
-    fn new(name: String, settings: Option<&'f SharedSettings>) -> Compared<'f> {
-        let directives = shared_directives(settings.unwrap_or(&SharedSettings::default()));
+    fn new(name: String, settings: &'f SharedSettings) -> Compared<'f> {
+        let directives = shared_directives(settings);
         Compared { name, settings, directives }
     }
 }
@@ -67,12 +66,10 @@ fn nodes(facts: &Facts) -> Option<Vec<Compared<'_>>> {
     let status = facts.cluster.as_ref()?;
     let own = Compared::new(
         format!("{} ({:08x})", status.address, status.node),
-        Some(facts.reports.get(&status.node)?.settings.as_ref()?),
+        facts.reports.get(&status.node)?.settings.as_ref()?,
     );
     let peers = status.peers.iter().filter(|peer| !is_away(peer)).filter_map(|peer| {
-        let report = facts.reports.get(&peer.node);
-        let settings = report.and_then(|report| report.settings.as_ref());
-        (report.is_some() || never_reports(peer)).then(|| Compared::new(name(peer), settings))
+        Some(Compared::new(name(peer), facts.reports.get(&peer.node)?.settings.as_ref()?))
     });
     Some([own].into_iter().chain(peers).collect())
 }
@@ -100,13 +97,11 @@ fn directives(facts: &Facts, _: &Rises) -> Option<Problem> {
     if names.is_empty() {
         return None;
     }
-    let unreported = nodes.iter().filter(|it| it.settings.is_none());
-    let upgrade = upgrade_advice(&some_of(unreported.map(|it| it.name.clone())));
     let title = format!("The nodes disagree on {}", names.join(" and "));
     Some(
         Problem::new(Severity::Warning, "settings-differ", title)
             .effect(format!("What clients get depends on their node. {}", sentences.join(" ")))
-            .advice(format!("{upgrade}Set one value on all nodes, and in their configuration."))
+            .advice("Set one value on all nodes, and in their configuration.")
             .command(format!("CLUSTER EACH CONFIG SET {}", arguments.join(" ")))
             .docs(DOCS)
             .after(AGREEMENT_MS),
@@ -116,9 +111,9 @@ fn directives(facts: &Facts, _: &Rises) -> Option<Problem> {
 fn users(facts: &Facts, _: &Rises) -> Option<Problem> {
     let nodes = nodes(facts)?;
     let (own, peers) = nodes.split_first()?;
-    let mine = own.settings?.users.as_ref()?;
+    let mine = own.settings.users.as_ref()?;
     let differing = peers.iter().filter_map(|peer| {
-        let theirs = peer.settings?.users.as_ref().filter(|theirs| *theirs != mine)?;
+        let theirs = peer.settings.users.as_ref().filter(|theirs| *theirs != mine)?;
         Some(format!("{} {}", peer.name, some_of(differences(mine, theirs).into_iter())))
     });
     let differing: Vec<String> = differing.collect();
@@ -170,31 +165,4 @@ fn doubtful_prefixes(facts: &Facts, _: &Rises) -> Option<Problem> {
         .command("CONFIG GET *-prefix")
         .docs("reference/configuration.md#mistakes-in-lists");
     Some(problem)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::super::peers::tests::{facts, peer};
-    use super::*;
-    use headcount_base::NodeId;
-    use headcount_replication::HealthReport;
-
-    #[test]
-    fn an_earlier_release_disagrees_only_on_directives_that_are_set() {
-        let found = |single_server_view| {
-            let named = [(b"ann".to_vec(), UserDigest::default())].into();
-            let users = Some(UserDigests { named, ..UserDigests::default() });
-            let settings = Some(SharedSettings { single_server_view, users, ..Default::default() });
-            let mut facts = facts(vec![peer(1)]);
-            facts
-                .reports
-                .insert(NodeId::new(0), HealthReport { settings, ..HealthReport::default() });
-            facts.reports.insert(NodeId::new(1), HealthReport::default());
-            CHECKS.iter().filter_map(|check| check(&facts, &Rises::default())).collect::<Vec<_>>()
-        };
-        assert!(found(false).is_empty());
-        let [problem] = &found(true)[..] else { panic!("one problem") };
-        assert_eq!(problem.title, "The nodes disagree on single-server-view");
-        assert!(problem.advice.starts_with(&format!("Upgrade {}", name(&peer(1)))));
-    }
 }

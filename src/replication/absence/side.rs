@@ -102,7 +102,7 @@ impl Side {
     fn agreed_id(&self, reports: VersionReports<'_>) -> Option<u64> {
         self.others(reports).try_fold(boots_digest([(reports.view.me(), self.mark)]), |id, node| {
             let report = reports.of(node).filter(|report| report.view == self.view)?;
-            let side = report.side.0.as_ref().filter(|side| side.absent == self.absent)?;
+            let side = report.side.as_ref().filter(|side| side.absent == self.absent)?;
             Some(id.wrapping_add(boots_digest([(node, side.mark)])))
         })
     }

@@ -58,8 +58,7 @@ impl Confirmations for SideReports<'_> {
         let passed_ms = |(node, report): (NodeId, Option<&VersionReport>)| {
             report
                 .filter(|it| self.has_heard(node, &it.may))
-                .and_then(|it| it.passed_ms.0)
-                .unwrap_or(UnixMs::ZERO)
+                .map_or(UnixMs::ZERO, |it| it.passed_ms)
         };
         self.by_node().map(passed_ms).min().unwrap_or(UnixMs::NEVER)
     }

@@ -12,8 +12,6 @@ use headcount_crdt::{Delta, Key};
 use headcount_store::{CollectionId, Keyspace, LargeKey, SlotSet, is_hidden, once_tokens};
 use std::collections::HashSet;
 
-/// Approximate maximum size of the requested states in an answer to a node without transfers.
-const UNPAGED_BYTES: usize = 1 << 20;
 /// Approximate maximum size of the states that are added to an answer because they were merged
 /// atomically with requested ones.
 const ATOMIC_KEYS_BYTES: usize = 1 << 20;
@@ -40,8 +38,6 @@ pub(crate) struct AnswerContext<'a> {
     /// What the asking node holds according to its latest version report. `PeerState::answer` fills
     /// this in.
     pub(crate) client_holds: Option<&'a VersionVector>,
-    /// Whether the asking node knows transfers, so that it can compare large collections.
-    pub(crate) has_transfers: bool,
     pub(crate) page: PageSize,
     /// Unix time in milliseconds.
     pub(crate) now_ms: UnixMs,
@@ -174,12 +170,7 @@ impl<'a> AnswerDraft<'a> {
 
     pub(super) fn is_full(&self) -> bool {
         let budget = self.known.page.budget();
-        match self.known.has_transfers {
-            true => {
-                self.deltas.bytes() >= budget.bytes || self.lookups >= budget.members / LOOKUP_COST
-            }
-            false => self.deltas.bytes() >= UNPAGED_BYTES,
-        }
+        self.deltas.bytes() >= budget.bytes || self.lookups >= budget.members / LOOKUP_COST
     }
 
     /// Adds the whole state of a key, if it exists.
@@ -229,12 +220,12 @@ impl<'a> AnswerDraft<'a> {
     /// Returns false if it has none.
     fn add_if_large(&mut self, db: u16, name: &[u8], small_max: usize) -> bool {
         self.lookups += 1;
-        let AnswerContext { keyspace, has_transfers, .. } = self.known;
+        let keyspace = self.known.keyspace;
         // Tokens are withheld as a whole. The set of repeated increments is never withheld.
         let may_be_withheld =
             once_tokens::is_of_once(db, name) && !once_tokens::is_derived(db, name);
-        let is_paged = has_transfers && !may_be_withheld;
-        let large = is_paged.then(|| keyspace.states().large_key(db, name, small_max)).flatten();
+        let large =
+            (!may_be_withheld).then(|| keyspace.states().large_key(db, name, small_max)).flatten();
         let Some(LargeKey { collections, rest }) = large else { return false };
         rest.iter().for_each(|rest| self.deltas.push(db, name, rest));
         self.large.extend(collections.into_iter().map(LargeCollection::from));

@@ -5,7 +5,6 @@
 mod answer;
 mod client;
 mod deferred_roots;
-mod listing;
 mod peer_sync;
 mod recent_merges;
 mod round_tombstones;

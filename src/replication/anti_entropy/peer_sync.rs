@@ -152,12 +152,12 @@ impl PeerSync {
     }
 
     /// Begins a round with this number, and returns the first questions. `holds` is what this node
-    /// has of each batch log. There is no `page` if the peer knows no transfers.
+    /// has of each batch log.
     pub(crate) fn begin_round(
         &mut self,
         round: u64,
         holds: VersionVector,
-        page: Option<PageSize>,
+        page: PageSize,
         now: Now,
     ) -> Vec<EncodedFrame> {
         (self.was_requested, self.last_round_ms) =
@@ -203,13 +203,13 @@ impl PeerSync {
         questions.unwrap_or_default()
     }
 
-    /// Records that the states of an answer are merged, and returns the next questions.
-    pub(crate) fn merged(&mut self, head: &StatesHead, now: Now) -> Vec<EncodedFrame> {
+    /// Records that the states of an answer are merged.
+    pub(crate) fn merged(&mut self, head: &StatesHead, now: Now) {
         if let AnswerKind::Named { answered } = head.of {
             self.end_request(answered);
         }
         let client = self.client.as_mut().filter(|client| client.round == head.round);
-        client.map_or_else(Vec::new, |client| client.merged(head.of, now))
+        client.into_iter().for_each(|client| client.stepped_ms = now.mono_ms);
     }
 
     /// Ends the round if it is complete.
@@ -342,7 +342,7 @@ mod tests {
     fn keys_that_a_round_brings_are_not_requested_by_name() {
         let (mut sync, now) = (PeerSync::default(), Now::new(UnixMs::new(1), MonoMs::new(1)));
         let gap_keys = [b"one", b"two"].map(|name| (0, name.to_vec()));
-        sync.begin_round(1, VersionVector::new(), None, now);
+        sync.begin_round(1, VersionVector::new(), PageSize::USUAL, now);
         sync.fetch(gap_keys.iter().cloned());
         assert!(sync.request_gap_keys().is_none(), "the round may bring them");
         sync.pulled([(0, &b"one"[..])].into_iter());

@@ -7,11 +7,6 @@ use crate::wire::batch::{AnswerKind, DbKey};
 use crate::wire::message::{SyncQuestion, SyncReply, SyncRequest};
 use crate::wire::transfer::{Subject, TransferQuestion, TransferReply};
 use crate::wire::{VersionVector, vector};
-use headcount_base::{Name, UnixMs};
-use headcount_store::{Keyspace, SlotSet};
-
-/// Number of entries that are looked at for one list of fingerprints.
-const PAGE_SCAN: usize = 16_384;
 
 /// What this node remembers between the questions of a peer.
 #[derive(Debug, Default)]
@@ -20,8 +15,6 @@ pub(crate) struct SyncServer {
     round: u64,
     /// What the asking node held when the round began.
     holds: VersionVector,
-    /// The keys in the list of fingerprints that was answered last.
-    page: Vec<DbKey>,
     transfer: Option<Box<ServedTransfer>>,
     tombstones: RoundTombstones,
     /// In this round, the asking node has been sent the keys of all merges up to this number (see
@@ -40,11 +33,11 @@ impl SyncServer {
                 SyncQuestion::Transfer {
                     what: TransferQuestion::Begin { subject, .. }, ..
                 } => *subject == Subject::Tombstones,
-                other => *other == SyncQuestion::Tombstones { from: 0 },
+                _ => false,
             }
     }
 
-    /// Answers a question; `None` if it needs no answer, or belongs to another round.
+    /// Answers a question; `None` if it is not one of a round, or for named keys.
     pub(crate) fn answer(
         &mut self,
         ask: &SyncRequest,
@@ -69,16 +62,7 @@ impl SyncServer {
                 let answer = is_current.then(|| self.transfer(*turn, what, known)).flatten();
                 answer.unwrap_or_else(|| unknown.into())
             }
-            _ if !is_current => return None,
-            SyncQuestion::Slots { db } => {
-                SyncReply::Slots { slots: slots(*db, known).collect() }.into()
-            }
-            SyncQuestion::Keys { db, slots, from } => {
-                self.keys(*db, slots, *from, known.keyspace, known.now_ms).into()
-            }
-            SyncQuestion::States { positions } => self.states(positions, known),
-            SyncQuestion::Tombstones { from } => self.tombstones(*from, known),
-            SyncQuestion::Commands { .. } => return None,
+            _ => return None,
         })
     }
 
@@ -146,46 +130,6 @@ impl SyncServer {
         })
     }
 
-    fn keys(
-        &mut self,
-        db: u16,
-        slots: &[u16],
-        from: u64,
-        keyspace: &Keyspace,
-        now_ms: UnixMs,
-    ) -> SyncReply {
-        let slots: SlotSet = slots.iter().copied().collect();
-        let (mut fingerprints, page) = (Vec::new(), &mut self.page);
-        page.clear();
-        let mut list = |name: &[u8], fingerprint: u64| {
-            fingerprints.push(fingerprint);
-            page.push((db, Name::from_slice(name)));
-        };
-        let next = keyspace.digests().walk(db, &slots, from, PAGE_SCAN, now_ms.get(), &mut list);
-        SyncReply::Keys { fingerprints, next }
-    }
-
-    fn states(&mut self, positions: &[u32], known: AnswerContext<'_>) -> PreparedAnswer {
-        let mut answer = self.draft(known);
-        // A position that is not on the page gets no state.
-        let named =
-            positions.iter().map(|at| self.page.get(*at as usize).map(|(db, name)| (*db, &**name)));
-        let answered = add_fitting(&mut answer, named);
-        self.sent_merges = answer.complete_commands().unwrap_or(self.sent_merges);
-        answer.finish(AnswerKind::Page { answered }).into()
-    }
-
-    fn tombstones(&mut self, from: u32, known: AnswerContext<'_>) -> PreparedAnswer {
-        let mut answer = self.draft(known);
-        let progress = self.tombstones.fill(&mut answer, from.into());
-        self.sent_merges = answer.complete_commands().unwrap_or(self.sent_merges);
-        if progress.is_done {
-            *self = SyncServer::default();
-        }
-        let next = (!progress.is_done).then_some(progress.items as u32);
-        answer.finish(AnswerKind::Tombstones { next }).into()
-    }
-
     /// Answers with these keys even if the asking node does not keep them, because a removed node
     /// compares its own writes with the states of other groups.
     fn named(&self, keys: &[(u16, Vec<u8>)], known: AnswerContext<'_>) -> PreparedAnswer {
@@ -242,8 +186,8 @@ mod tests {
     use crate::caller::Now;
     use crate::garbage::Collector;
     use crate::settings::PageSize;
-    use headcount_base::{MonoMs, Replica};
-    use headcount_store::{ChangeHistory, DrainExtent, DrainTarget, KeyRef, Mode};
+    use headcount_base::{MonoMs, Name, Replica, UnixMs};
+    use headcount_store::{ChangeHistory, DrainExtent, DrainTarget, KeyRef, Keyspace, Mode};
 
     /// The state of an answering node in these tests.
     #[derive(Default)]
@@ -265,11 +209,20 @@ mod tests {
                 recent_merges,
                 collector,
                 client_holds: None,
-                has_transfers: false,
                 page: PageSize::USUAL,
                 now_ms,
             }
         }
+    }
+
+    /// Asks for the first page of tombstones in round 1.
+    fn tombstones(server: &mut SyncServer, known: AnswerContext<'_>) -> FoundStates {
+        let mut ask = |what| {
+            let what = SyncQuestion::Transfer { turn: 0, what };
+            server.answer(&SyncRequest { round: 1, what }, known).expect("an answer")
+        };
+        ask(TransferQuestion::Begin { subject: Subject::Tombstones, items: 0 });
+        ask(TransferQuestion::Page(0)).states.expect("states")
     }
 
     /// The key is expired when its fingerprint is requested, and live when its tombstones are.
@@ -295,12 +248,8 @@ mod tests {
         let theirs = other.states().get(0, b"key").expect("a state");
         assert!(keyspace.merge_delta(0, b"key", &theirs, 10).revived);
         server.note_revived(&[(0, Name::from_slice(b"key"))]);
-        let Some(given) = ask(&mut server, SyncQuestion::Tombstones { from: 0 }).states else {
-            panic!("no states");
-        };
-        assert!(
-            given.deltas.count() == 1 && matches!(given.of, AnswerKind::Tombstones { next: None })
-        );
+        let given = tombstones(&mut server, known);
+        assert_eq!((given.deltas.count(), given.of), (1, AnswerKind::PARTS));
     }
 
     #[test]
@@ -317,29 +266,9 @@ mod tests {
             state.collector.close_at_once(&keyspace, (&may, &may), now);
         }
         let mut server = SyncServer::default();
-        let mut ask = |what| {
-            server.answer(&SyncRequest { round: 1, what }, state.known(&keyspace, UnixMs::new(10)))
-        };
-        ask(SyncQuestion::Roots { holds: VersionVector::new() });
-        let Some(given) = ask(SyncQuestion::Tombstones { from: 0 }).and_then(|it| it.states) else {
-            panic!("no states");
-        };
-        assert_eq!(given.deltas.count(), 1);
-    }
-
-    #[test]
-    fn a_position_beyond_the_page_is_no_key() {
-        let keyspace =
-            Keyspace::new(1, Replica { node: 1, epoch: 1 }, ChangeHistory::Replicated, 0);
-        let key = KeyRef::new(0, b"");
-        keyspace.open(key, Mode::Exclusive, 1).add(key, 1).expect("a counter");
-        let state = State::default();
-        let known = state.known(&keyspace, UnixMs::new(1));
-        let ask = SyncRequest { round: 0, what: SyncQuestion::States { positions: vec![7] } };
-        let answer = SyncServer::default().answer(&ask, known);
-        let Some(FoundStates { deltas, of, .. }) = answer.and_then(|it| it.states) else {
-            panic!("no states");
-        };
-        assert!(deltas.count() == 0 && matches!(of, AnswerKind::Page { answered: 1 }));
+        let known = state.known(&keyspace, UnixMs::new(10));
+        let what = SyncQuestion::Roots { holds: VersionVector::new() };
+        server.answer(&SyncRequest { round: 1, what }, known);
+        assert_eq!(tombstones(&mut server, known).deltas.count(), 1);
     }
 }

@@ -91,7 +91,7 @@ impl ReplicationEngine {
 
     fn sides_of_peers(&self) -> impl Iterator<Item = &SideReport> {
         let connected = self.peers.values().filter(|peer| peer.has_reported_on_connection());
-        connected.filter_map(|peer| peer.version_report()?.report.side.0.as_deref())
+        connected.filter_map(|peer| peer.version_report()?.report.side.as_deref())
     }
 
     /// Whether data can reach this node only from its clients and its connected peers.
@@ -184,8 +184,8 @@ impl ReplicationEngine {
     /// Treats a peer that may have collected garbage without this node like one that it has just
     /// met. Call this before the report replaces the previous one.
     pub(super) fn note_ended_fences(&mut self, node: NodeId, report: &VersionReport) {
-        let before = self.reports().of(node).map(|it| it.ended_fences.0);
-        let has_ended = before.unwrap_or(0) != report.ended_fences.0;
+        let before = self.reports().of(node).map(|it| it.ended_fences);
+        let has_ended = before.unwrap_or(0) != report.ended_fences;
         if has_ended {
             self.second_round = SecondRound::AfterFirstRounds;
         }

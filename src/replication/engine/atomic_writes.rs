@@ -1,28 +1,23 @@
 //! Remembers which of the states that peers send were written by multi-key commands.
 
 use super::ReplicationEngine;
-use crate::capabilities::Capability;
 use crate::wire::batch::ReceivedState;
 use crate::wire::{MARKED_MAX, Marked, Marks, OF_ANSWER, VersionVector};
 use headcount_base::Replica;
-use headcount_crdt::{Key, Tombstones};
-use headcount_store::Keyspace;
 
 impl ReplicationEngine {
     /// Remembers the multi-key commands of a batch that has `bytes` and is not merged yet.
     pub(super) fn note_atomic_batch(
         &mut self,
-        keyspace: &Keyspace,
         (sender, seq): (Replica, u64),
         marks: Option<Marks>,
         deltas: &[ReceivedState<'_>],
         bytes: usize,
     ) {
         let within = || VersionVector::from([(sender, seq)]);
-        let is_marking = self.inspection().peer_knows(sender.node_id(), Capability::BatchMarks);
         if let Some(marks) = marks {
-            self.note_atomic_write(keyspace, &within(), &marks, deltas, bytes);
-        } else if !is_marking || deltas.len() > MARKED_MAX {
+            self.note_atomic_write(&within(), &marks, deltas, bytes);
+        } else if deltas.len() > MARKED_MAX {
             // The batch may have such commands although it has no marks.
             let keys = deltas.iter().map(ReceivedState::key);
             self.recent_merges.note(&within(), keys.collect());
@@ -34,7 +29,6 @@ impl ReplicationEngine {
     /// pull one of the keys. `within` is the upper bound of the states, which are not merged yet.
     pub(super) fn note_atomic_write(
         &mut self,
-        keyspace: &Keyspace,
         within: &VersionVector,
         marks: &Marks,
         states: &[ReceivedState<'_>],
@@ -49,9 +43,13 @@ impl ReplicationEngine {
             && self.view.others().nth(1).is_some()
             && self.outbound.atomic_writes().may_keep(bytes)
         {
-            let may_echo = !self.peers.capabilities().all_read(Capability::HeldBatches);
-            let marked =
-                marked.map(|(state, hops)| to_marked(keyspace, state, hops, may_echo)).collect();
+            let to_marked = |(it, hops): (&ReceivedState<'_>, u8)| Marked {
+                key: it.key(),
+                state: it.state.to_key().into_owned(),
+                hops,
+                is_new: true,
+            };
+            let marked = marked.map(to_marked).collect();
             // Only this node has waited for the needs of an answer.
             let follows =
                 if marks.are_of(OF_ANSWER) { VersionVector::new() } else { marks.needs.clone() };
@@ -67,26 +65,4 @@ impl ReplicationEngine {
             false => self.view.count_known_in_my_group(),
         }
     }
-}
-
-fn to_marked(
-    keyspace: &Keyspace,
-    received: &ReceivedState<'_>,
-    hops: u8,
-    may_echo: bool,
-) -> Marked {
-    let ReceivedState { db, name, state } = received;
-    let state = state.to_key().into_owned();
-    let gains = |mine: Key| {
-        // A part lacks the bookkeeping of a key, so nothing can be merged into it.
-        let mut merged = Key::default();
-        merged.merge(&mine, Tombstones::KEEP);
-        let before = merged.part(&state);
-        merged.merge(&state, Tombstones::KEEP);
-        merged.part(&state) != before
-    };
-    // A state that comes from its writer is nearly always new, so it is not looked up.
-    let is_new =
-        !may_echo || hops == 0 || keyspace.states().part(*db, name, &state).is_none_or(gains);
-    Marked { key: received.key(), state, hops, is_new }
 }

@@ -74,7 +74,7 @@ impl ReplicationEngine {
         engine.view.merge_departures(&replica_state.departures);
         engine.restore_voters(replica_state.voters, now);
         engine.folding.restored_ms = replica_state.restored_ms;
-        engine.peers.restore_encodings(replica_state.common_encodings);
+        engine.peers.restore_version(replica_state.common_version);
         engine.view.merge_slot_map(&replica_state.slot_map);
         engine.restart_move_step();
         engine.versions = Versions::restored(
@@ -156,7 +156,6 @@ impl ReplicationEngine {
         self.roles.review.is_due = true;
         before.stalls.set_addresses(self.stalls.addresses());
         (self.stalls, self.synced.calls) = (before.stalls, before.synced.calls);
-        self.peers.publish_capabilities_to(before.peers.capabilities());
         self.collector.replace(before.collector);
         self.report_collected();
         let is_alone = self.view.others().next().is_none();

@@ -8,7 +8,6 @@
 use super::ReplicationEngine;
 use crate::absence::window_bytes;
 use crate::caller::Now;
-use crate::capabilities::Capability;
 use crate::journal::Journal;
 use crate::outbound::BatchContext;
 use crate::versions::VersionReports;
@@ -88,7 +87,6 @@ impl ReplicationEngine {
             let ReplicationEngine { identity, versions, view, peers, .. } = self;
             let reports = VersionReports { identity, versions, view, peers };
             self.outbound.discard_confirmed(|within| reports.all_hold(within));
-            self.outbound.are_batches_held = peers.capabilities().all_read(Capability::HeldBatches);
             self.drain_to_open_batch(keyspace, extent, now);
             self.close_batch();
         } else {
@@ -114,7 +112,7 @@ impl ReplicationEngine {
             BatchContext { keyspace, me: self.me(), division: self.moves.division(), now };
         let needs_states =
             keyspace.has_peers() || self.journal.as_ref().is_none_or(Journal::has_states);
-        let frames = self.outbound.drain(&context, extent, self.versions.may(), needs_states);
+        let frames = self.outbound.drain(&context, extent, needs_states);
         self.record_batches(&frames);
         self.report_buffers();
         self.progress.copies.end();

@@ -102,7 +102,7 @@ impl ReplicationEngine {
             // collected.
             self.outbound.note_sent(self.outbound.batch_log().last());
         }
-        let limits = (self.garbage_step(), self.settings().grace_ms);
+        let budget = self.garbage_step();
         let ReplicationEngine { identity, versions, view, peers, journal, collector, .. } = self;
         let all = VersionReports { identity, versions, view, peers };
         let is_durably_stable = |may: &VersionVector, swept_ms| {
@@ -113,10 +113,10 @@ impl ReplicationEngine {
                 keyspace,
                 &SideReports { all, side },
                 is_durably_stable,
-                limits,
+                budget,
                 now,
             ),
-            None => collector.advance(keyspace, &all, is_durably_stable, limits, now),
+            None => collector.advance(keyspace, &all, is_durably_stable, budget, now),
         };
         if let Some(journal) = journal {
             steps.iter().for_each(|step| journal.collected(step, now.wall_ms));

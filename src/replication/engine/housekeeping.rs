@@ -6,7 +6,6 @@ use super::{Departure, REPLACED_AFTER_MS, ReplicationEngine};
 use crate::absence;
 use crate::caller::Now;
 use crate::outbound::WindowLimits;
-use crate::peers::PeerState;
 use crate::status::Health;
 use crate::versions::VersionReports;
 use crate::wire::{MemberState, Service, VersionVector};
@@ -17,9 +16,6 @@ use std::collections::BTreeSet;
 
 impl ReplicationEngine {
     pub(super) fn run_housekeeping(&mut self, keyspace: &Keyspace, now: Now) {
-        if self.gate.is_open() {
-            self.peers.note_used_encodings();
-        }
         self.review_writers(keyspace, now);
         self.begin_closing(keyspace, now);
         self.go_on_closing(keyspace, now);
@@ -161,14 +157,8 @@ impl ReplicationEngine {
 
     /// Lets new members take over the votes of absent ones.
     pub(super) fn review_voters(&mut self) {
-        // A node of an earlier release would go on counting the votes of all members.
-        let is_earlier =
-            |it: &PeerState| it.version_report().is_some() && it.departure_report().is_none();
-        if !self.peers.values().any(|peer| peer.is_up() && is_earlier(peer)) {
-            let report_of =
-                |node| self.peers.get(&node).filter(|it| it.is_up())?.departure_report();
-            self.view.review_voters(|node| Some(&report_of(node)?.departures.electorate));
-        }
+        let report_of = |node| self.peers.get(&node).filter(|it| it.is_up())?.departure_report();
+        self.view.review_voters(|node| Some(&report_of(node)?.departures.electorate));
     }
 
     /// Removes members that have been away for longer than `node-forget-after`, and those at whose

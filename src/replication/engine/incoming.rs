@@ -5,7 +5,6 @@ use super::ReplicationEngine;
 use super::held_frames::follows_batches;
 use crate::anti_entropy::SecondRound;
 use crate::caller::{Affected, ConnectionId, InputFault, Now};
-use crate::capabilities::Capability;
 use crate::merging::MergedFrame;
 use crate::peers::PeerState;
 use crate::versions::VersionReports;
@@ -14,7 +13,9 @@ use crate::wire::message::{
     Ack, ControlMessage, EmptyBatches, KIND_BATCH, KIND_CONTROL, KIND_EMPTY_BATCHES, KIND_STATES,
     VersionReport,
 };
-use crate::wire::{Marks, MemberState, OF_ANSWER, Packet, PeerFrame, ViewEntry, batch, vector};
+use crate::wire::{
+    Marks, MemberState, OF_ANSWER, Packet, PeerFrame, ProtocolVersion, ViewEntry, batch, vector,
+};
 use headcount_base::{NodeId, Replica, Stamp};
 use headcount_store::{Keyspace, TOKENS};
 
@@ -179,7 +180,7 @@ impl ReplicationEngine {
             self.merger.delay_if_planted(&mut deltas);
             // This node's upper bound has to cover forwarded states before they enter the store.
             marks.iter().for_each(|marks| self.versions.expect(&marks.may));
-            self.note_atomic_batch(keyspace, (sender, head.seq), marks, &deltas, payload.len());
+            self.note_atomic_batch((sender, head.seq), marks, &deltas, payload.len());
             self.merge(keyspace, &deltas, now)
         };
         self.note_foreign_writes(|| [(sender, head.seq)].into());
@@ -192,7 +193,7 @@ impl ReplicationEngine {
         }
         let is_missing = self.versions.received(sender, head.seq, has_gap);
         if let Some(peer) = self.peers.get_mut(&sender.node_id()) {
-            let is_remote = peer.is_remote(self.view.is_in_my_group(sender.node_id()));
+            let is_remote = !self.view.is_in_my_group(sender.node_id());
             // A node with a disk reports when the batch is durable.
             let needs_report = !is_remote && !peer.is_far() && !self.identity.settings().survives;
             self.ticks.wake_by(peer.ack_batch(is_light && !needs_report, needs_report, now));
@@ -275,12 +276,12 @@ impl ReplicationEngine {
         let marks = self.peers.get_mut(&node).and_then(|peer| peer.take_marks(OF_ANSWER));
         let marks = marks.unwrap_or_else(|| Marks::all(head.states));
         let within = if marks.may.is_empty() { &head.may } else { &marks.may };
-        self.note_atomic_write(keyspace, within, &marks, &states, payload.len());
+        self.note_atomic_write(within, &marks, &states, payload.len());
         if self.merge(keyspace, &states, now).has_ended {
             self.second_round = SecondRound::AfterFirstRounds;
         }
         self.note_foreign_writes(|| head.may.clone());
-        if !matches!(head.of, AnswerKind::Tombstones { .. })
+        if head.of != AnswerKind::PARTS
             && let Some(peer) = self.peers.get_mut(&node)
         {
             peer.sync.pulled(states.iter().map(|state| (state.db, &*state.name)));
@@ -332,12 +333,11 @@ impl ReplicationEngine {
         merged
     }
 
-    /// Tells the store which forms of tokens all members know, and has it cancel and forget the
+    /// Tells the store whether all members know short periods, and has it cancel and forget the
     /// commands that ONCE has run twice.
     pub(super) fn review_tokens(&self, keyspace: &Keyspace, now: Now) {
-        let (members, tokens) = (self.peers.capabilities(), keyspace.tokens());
-        tokens.set_peers_read_pages(members.lacking(Capability::TokenPages).is_none());
-        tokens.set_peers_know_short_periods(members.all_read(Capability::ShortPeriods));
+        let are_upgraded = self.peers.common_version() > ProtocolVersion::OLDEST;
+        keyspace.tokens().set_peers_know_short_periods(are_upgraded);
         keyspace.retries().cancel_repeats(now.wall_ms.get());
         keyspace.retries().expire_repeats(|| self.data_age_ms(now), now.wall_ms.get());
     }
@@ -397,8 +397,7 @@ impl ReplicationEngine {
         if let Some(batch_log) = peer.replica() {
             let (delivered, held) =
                 (self.versions.delivered(batch_log), self.versions.held(batch_log));
-            // An earlier release does not say how many batches wait behind its heartbeat.
-            peer.freshness.note(ack, ack.written.0.unwrap_or(delivered), [delivered, held], now);
+            peer.freshness.note(ack, ack.written, [delivered, held], now);
         }
         if peer.acknowledged(ack, epoch, now) {
             self.report_progress_of(node);
@@ -406,6 +405,11 @@ impl ReplicationEngine {
     }
 
     fn receive_view(&mut self, node: NodeId, entries: &[ViewEntry], now: Now) {
+        // The handshake is the same in all releases. Only from 0.5.0 on does a notice that this node
+        // can read precede the view.
+        if self.peers.get(&node).is_some_and(|peer| !peer.has_sent_notice()) {
+            return self.peers.refuse_as_too_old(node);
+        }
         self.note_visit(node, now);
         let Some(peer) = self.peers.get_mut(&node) else { return };
         let met = std::mem::take(&mut peer.met);
@@ -426,7 +430,7 @@ impl ReplicationEngine {
     fn receive_report(&mut self, node: NodeId, mut report: VersionReport, now: Now) {
         let Some(peer) = self.peers.get_mut(&node) else { return };
         peer.complete(&mut report, [self.versions.holds(), self.versions.ends()]);
-        report.departures.0.iter().for_each(|it| self.view.merge_departures(&it.departures));
+        self.view.merge_departures(&report.departures.departures);
         // Every member keeps a copy of these positions, because the peer may lose them in a crash.
         for (batch_log, held) in vector::beyond(&report.ends, self.versions.ends()).iter() {
             if !self.view.is_member(batch_log.node_id())
@@ -454,9 +458,6 @@ impl ReplicationEngine {
                 // From now on the member collects only with this node's consent, so later reports
                 // add nothing.
                 self.collector.record().learn(&collected);
-            }
-            if !peer.has_sent_notice() {
-                self.peers.publish_capabilities();
             }
         }
         if !self.view.is_quorum() && self.reports().agreed() {

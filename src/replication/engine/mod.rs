@@ -62,7 +62,6 @@ pub use roles::Roles;
 use super::absence::{Absence, Side};
 use super::anti_entropy::{DeferredRoots, RecentMerges, SecondRound};
 use super::caller::Now;
-use super::capabilities::Capability;
 use super::folding::Folding;
 use super::garbage::Collector;
 use super::groups::Moves;
@@ -235,8 +234,7 @@ impl ReplicationEngine {
         let slack_ms = self.settings().clock_slack_ms();
         let until_ms = self.settings().heartbeat_ms().min(slack_ms);
         self.peers.limit_stamps(keyspace, slack_ms + until_ms, now);
-        keyspace
-            .set_stamps_deadlines(self.peers.capabilities().all_read(Capability::MemberDeadlines));
+        keyspace.set_stamps_deadlines(self.view.others().next().is_some());
         self.review_tokens(keyspace, now);
         self.reset_if_due(keyspace, now);
         self.settle_epoch(keyspace, now);

@@ -168,7 +168,7 @@ impl MoveFacts for EngineFacts<'_> {
 
     fn is_copying(&self, node: NodeId) -> bool {
         let arrived = self.reports.peers.get(&node).and_then(PeerState::version_report);
-        arrived.is_some_and(|it| it.report.is_copying.0)
+        arrived.is_some_and(|it| it.report.is_copying)
     }
 
     fn has_compared(&self, node: NodeId, since_ms: MonoMs) -> bool {

@@ -86,7 +86,7 @@ impl ReplicationEngine {
             peer.owed.note_requested(self.versions.delivered(replica));
         }
         // Another group needs more than an acknowledgement only for a step of a move.
-        match peer.is_remote(self.view.is_in_my_group(node)) && !self.moves.is_in_step() {
+        match !self.view.is_in_my_group(node) && !self.moves.is_in_step() {
             true => peer.heartbeat_soon(),
             false => peer.report_soon(),
         }

@@ -71,7 +71,6 @@ impl ReplicationEngine {
             service: peer.service(),
             is_connected: peer.is_connected(),
             is_busy: peer.has_sent_keepalive(self.silent_ms(), now),
-            never_consents: peer.never_consents(),
             was_heard: peer.heard_ms().is_some(),
             silence_ms: self.ticks.silence_ms(peer.away_ms(now), now),
             standing: peer.standing().cloned().unwrap_or_default(),

@@ -2,13 +2,11 @@
 
 use super::ReplicationEngine;
 use crate::caller::Now;
-use crate::capabilities::Capability;
 use crate::peers::{PeerState, QueuedKind};
 use crate::recorder::{EventRecorder, GroupPeer, RecorderEffect, RecorderFacts};
 use crate::wire::{Packet, PollAnswer, RecorderMessage, Service, VersionVector, vector};
 use headcount_base::{NodeId, UnixMs};
-use headcount_store::{Keyspace, Kind};
-use std::sync::atomic::Ordering::Relaxed;
+use headcount_store::Keyspace;
 
 /// Clocks are not measured more exactly than this, whatever `cluster-clock-warning` says.
 const CLOCK_SLACK_MS_MIN: u64 = 100;
@@ -19,8 +17,6 @@ impl ReplicationEngine {
         if !keyspace.has_peers() || self.recorder.is_idle(keyspace) {
             return;
         }
-        let all_read = self.peers.capabilities().lacking(Capability::LoneMinutes).is_none();
-        keyspace.recording.members_read_lone_minutes.store(all_read, Relaxed);
         let effects = self.with_recorder(now, |recorder, facts| recorder.advance(keyspace, facts));
         if effects
             .iter()
@@ -127,13 +123,8 @@ impl ReplicationEngine {
             compared_ms: peer.sync.compared_ms(),
         };
         let members = self.other_members().filter(|(node, _)| self.view.is_in_my_group(*node));
-        let hold = match self.peers.capabilities().lacking(Kind::Stream) {
-            Some(node) => Some(format!("node {node:08x} runs a release without streams")),
-            None => self
-                .durability()
-                .is_under_back_pressure()
-                .then(|| "the disk is too slow".to_owned()),
-        };
+        let hold =
+            self.durability().is_under_back_pressure().then(|| "the disk is too slow".to_owned());
         let undelivered_slots = self.moves.undelivered_slots();
         let old_groups = self.moves.old_groups().iter().map(|group| {
             let is_member = |(node, _): &(NodeId, _)| self.view.slot_map().group_of(*node) == group;

@@ -5,9 +5,10 @@ use crate::absence::{Side, window_bytes};
 use crate::anti_entropy::SecondRound;
 use crate::caller::Now;
 use crate::journal::Journal;
+use crate::outbound::BatchAudience;
 use crate::peers::{Distance, PeerState};
 use crate::progress::Confirmed;
-use crate::wire::message::{EmptyStart, MoveProgress, SideReport, TrailingField, VersionReport};
+use crate::wire::message::{EmptyStart, MoveProgress, SideReport, VersionReport};
 use crate::wire::{ReportFrames, Service, VersionVector, vector};
 use headcount_base::{NodeId, UnixMs};
 use headcount_store::Keyspace;
@@ -102,7 +103,7 @@ impl ReplicationEngine {
         let (versions, last) = (&self.versions, self.outbound.batch_log().last());
         let certain = versions.certain(self.identity.settings().survives);
         for (node, peer) in self.peers.iter_mut().filter(|(_, it)| it.ack_due_ms() <= now.mono_ms) {
-            let is_remote = peer.is_remote(self.view.is_in_my_group(*node));
+            let is_remote = !self.view.is_in_my_group(*node);
             let arrived = |batch_log| {
                 let durable = certain.get(&batch_log).copied().filter(|_| is_remote);
                 [versions.delivered(batch_log), versions.held(batch_log), durable.unwrap_or(0)]
@@ -119,7 +120,7 @@ impl ReplicationEngine {
             self.is_at_rest() && !keyspace.collector().has_noted_tombstones();
         let report = Some(VersionReport {
             swept_ms: UnixMs::ZERO,
-            passed_ms: TrailingField(None),
+            passed_ms: UnixMs::ZERO,
             ..self.version_report()
         });
         let has_changed = self.reported.regular != report;
@@ -189,20 +190,20 @@ impl ReplicationEngine {
             collected: self.collector.record().all(),
             kept: self.journal.as_ref().map_or(0, |journal| journal.counted().1),
             met: self.peers.met(),
-            parted: TrailingField(self.peers.parted(self.view.others())),
-            move_progress: TrailingField(self.moves.progress(&self.move_facts())),
-            empty_start: TrailingField(self.empty_start),
-            is_at_rest: TrailingField(self.reported.is_at_rest),
-            passed_ms: TrailingField(Some(match self.rejoining.waiting() {
+            parted: self.peers.parted(self.view.others()),
+            move_progress: self.moves.progress(&self.move_facts()),
+            empty_start: self.empty_start,
+            is_at_rest: self.reported.is_at_rest,
+            passed_ms: match self.rejoining.waiting() {
                 0 => self.collector.passed_ms(),
                 _ => UnixMs::ZERO,
-            })),
-            is_searching: TrailingField(self.is_searching()),
-            is_copying: TrailingField(self.moves.is_copying(&self.move_facts())),
-            side: TrailingField(self.absence.side.as_ref().map(Side::report).map(Box::new)),
-            ended_fences: TrailingField(self.absence.ended_fences),
-            departures: TrailingField(Some(Box::new(self.departure_report()))),
-            omitted: TrailingField::default(),
+            },
+            is_searching: self.is_searching(),
+            is_copying: self.moves.is_copying(&self.move_facts()),
+            side: self.absence.side.as_ref().map(Side::report).map(Box::new),
+            ended_fences: self.absence.ended_fences,
+            departures: Box::new(self.departure_report()),
+            omitted: Default::default(),
         }
     }
 
@@ -243,7 +244,7 @@ impl ReplicationEngine {
 
     /// The batch of this node up to which a peer has all that it needs, at least in memory.
     pub(super) fn lacks_none_upto(&self, node: NodeId, peer: &PeerState) -> u64 {
-        let reader = peer.audience(self.view.is_in_my_group(node));
+        let reader = BatchAudience::of(self.view.is_in_my_group(node));
         self.outbound.batch_log().empty_until(peer.has(self.me()), reader)
     }
 

@@ -2,7 +2,6 @@
 
 use super::ReplicationEngine;
 use crate::caller::Now;
-use crate::capabilities::Capability;
 use crate::peers::{Distance, PeerState};
 use crate::quorum::Tenure;
 use crate::roster::{Election, Roster, RosterEntry};
@@ -51,10 +50,9 @@ impl ReplicationEngine {
         self.ticks.wake_now(now);
     }
 
-    /// The silence after which a primary is replaced. Earlier releases wait only until they close
-    /// their connections.
+    /// The silence after which a primary is replaced.
     pub(super) fn failover_ms(&self) -> u64 {
-        match self.roles.succession.has_earlier_release || is_planted!(ShortSilenceCounts) {
+        match is_planted!(ShortSilenceCounts) {
             true => self.silent_ms(),
             false => self.silent_ms().max(self.settings().node_timeout_ms),
         }
@@ -88,8 +86,6 @@ impl ReplicationEngine {
     pub(super) fn review_roster(&mut self, keyspace: &Keyspace, now: Now) {
         let (me, others) = (self.settings().node, self.list_other_members(now));
         let peers: Vec<_> = others.iter().filter(|it| self.view.is_in_my_group(it.node)).collect();
-        self.roles.succession.has_earlier_release =
-            peers.iter().any(|it| it.is_of_earlier_release());
         let was_frozen = std::mem::take(&mut self.roles.review.was_frozen);
         if (self.roles.election.is_newly_cut_off(&peers) || was_frozen) && !peers.is_empty() {
             self.roles.election.resign();
@@ -101,12 +97,7 @@ impl ReplicationEngine {
         let facts = (me, self.notices.latest().service, merit);
         let own = self.roles.election.own(facts, &peers);
         let is_me = |choice: Option<Choice>| choice.is_some_and(|it| it.node == me);
-        let mut eligible = peers.clone();
-        eligible.retain(|it| {
-            !self.roles.settings.is_wanted
-                || self.inspection().peer_knows(it.node, Capability::Forwarding)
-        });
-        let mut choice = Election::choose(me, own, &eligible);
+        let mut choice = Election::choose(me, own, &peers);
         if self.review_tenure(keyspace, is_me(choice), &peers, now) {
             choice = own;
         }
@@ -219,11 +210,11 @@ impl ReplicationEngine {
         peers.iter().filter(counts).count()
     }
 
-    /// A seniority after that of all peers, whatever their clocks say. Earlier releases take the
-    /// wall clock, so it is not before that either.
+    /// A seniority after that of all peers, whatever their clocks say. It is not before this
+    /// node's wall clock either.
     pub(super) fn last_seniority(&self, now: Now) -> u64 {
         let after = |peer: &PeerState| match peer.service() {
-            Service::Since(seniority) if peer.has_sent_notice() => seniority.saturating_add(1),
+            Service::Since(seniority) => seniority.saturating_add(1),
             _ => 0,
         };
         self.group_peers().map(after).fold(now.wall_ms.get(), u64::max)

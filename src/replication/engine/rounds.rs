@@ -4,7 +4,6 @@ use super::ReplicationEngine;
 use super::disk::last_sendable;
 use crate::anti_entropy::{AnswerContext, FoundStates, PreparedAnswer};
 use crate::caller::Now;
-use crate::capabilities::Capability;
 use crate::outbound::is_round_cheaper;
 use crate::peers::Source;
 use crate::service::LocalData;
@@ -139,7 +138,6 @@ impl ReplicationEngine {
             recent_merges: &self.recent_merges,
             collector: &self.collector,
             client_holds: None,
-            has_transfers: peer.knows(Capability::Transfers),
             page: self.identity.settings().page,
             now_ms: now.wall_ms,
         };

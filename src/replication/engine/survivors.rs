@@ -35,7 +35,7 @@ impl ReplicationEngine {
         }
         let peers = self.peers.iter().filter(|(node, _)| self.view.is_in_my_group(**node));
         let mut reports = peers.filter_map(|(_, peer)| peer.version_report());
-        let joined = reports.try_fold(own, |own, it| Some(own.join(it.report.empty_start.0?)));
+        let joined = reports.try_fold(own, |own, it| Some(own.join(it.report.empty_start?)));
         let gets_slots =
             has_assignment(&|assignment| assignment.to() == group && assignment.owner() != group);
         let has_restored = self.collector.record().has_restored();
@@ -59,7 +59,7 @@ impl ReplicationEngine {
     pub(super) fn losses(&self) -> BTreeMap<String, UnixMs> {
         let mut starts = BTreeMap::from([(&*self.settings().group, self.empty_start)]);
         for (node, peer) in self.peers.iter().filter(|(_, peer)| peer.is_up()) {
-            let reported = peer.version_report().and_then(|it| it.report.empty_start.0);
+            let reported = peer.version_report().and_then(|it| it.report.empty_start);
             let known = starts.entry(self.view.slot_map().group_of(*node)).or_insert(reported);
             *known = known.zip(reported).map(|(known, reported)| known.join(reported));
         }
@@ -75,7 +75,7 @@ impl ReplicationEngine {
     pub(super) fn is_any_group_restoring(&self, now: Now) -> bool {
         let record = self.collector.record();
         let peers = self.peers.values().filter(|peer| peer.is_up());
-        let mut starts = peers.filter_map(|peer| peer.version_report()?.report.empty_start.0);
+        let mut starts = peers.filter_map(|peer| peer.version_report()?.report.empty_start);
         record.has_restored() && record.is_merging(now)
             || starts.any(|start| start.finding == Finding::Restored)
     }

@@ -3,7 +3,6 @@
 use super::ReplicationEngine;
 use super::votes::has_fetched;
 use crate::caller::Now;
-use crate::capabilities::Capability;
 use crate::groups::MoveFacts;
 use crate::peers::PeerState;
 use crate::slot_map::SlotPhase;
@@ -129,8 +128,7 @@ impl ReplicationEngine {
             }
             has_fetched(peers, versions, node, barrier, now)
         });
-        let can_answer = |peer: &&mut PeerState| peer.is_up() && peer.knows(Capability::Synced);
-        let Some(peer) = peers.get_mut(&node).filter(can_answer) else { return };
+        let Some(peer) = peers.get_mut(&node).filter(|peer| peer.is_up()) else { return };
         let connections: ConnectionPair = [peer.outgoing_id(), peer.incoming_id()];
         if inquiry.take_question(last, connections, now.mono_ms) {
             peer.send(Packet::Synced(SyncedMessage::Question(last)).to_frame());
@@ -143,7 +141,6 @@ impl ReplicationEngine {
         let peer = self.peers.get(&node);
         let lack = match peer.filter(|peer| peer.is_up()) {
             None => Lack::Disconnected,
-            Some(peer) if !peer.knows(Capability::Synced) => Lack::EarlierRelease,
             Some(peer) if peer.service() == Service::Loading => Lack::Loading,
             Some(_) => inquiry.lack(),
         };

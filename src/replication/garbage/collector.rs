@@ -282,23 +282,20 @@ impl Collector {
     /// Takes the steps that the members' confirmations allow, for about `budget` keys and members,
     /// and returns them in order. Nothing is collected while a backup is being merged. An expired
     /// incarnation is kept until `is_durably_stable` says that a crash cannot undo its causal
-    /// stability here. That function takes the arguments of [`Confirmations::stable`]. If a member
-    /// does not report its time, the incarnation is kept for `grace_ms`, longer than clocks differ.
+    /// stability here. That function takes the arguments of [`Confirmations::stable`].
     #[must_use]
     pub(crate) fn advance(
         &mut self,
         keyspace: &Keyspace,
         members: &impl Confirmations,
         is_durably_stable: impl Fn(&VersionVector, UnixMs) -> bool,
-        (budget, grace_ms): (usize, u64),
+        budget: usize,
         now: Now,
     ) -> Vec<CollectorStep> {
         if self.record.is_merging(now) {
             self.pause();
             return Vec::new();
         }
-        let is_timed = members.reports().flatten().all(|report| report.passed_ms.0.is_some());
-        let grace_ms = if is_timed { 0 } else { grace_ms };
         let mut pass =
             Pass { keyspace, members, old: self.old.as_ref(), now, budget, steps: Vec::new() };
         for closed in &mut self.gc_epochs {
@@ -306,7 +303,7 @@ impl Collector {
                 closed.collect(&mut pass, &self.record);
             }
             if closed.phase == GcPhase::Confirmed {
-                closed.mark_stable(&mut pass, grace_ms);
+                closed.mark_stable(&mut pass);
             }
             if closed.phase == GcPhase::Stable
                 && !self.holds_drops
@@ -428,7 +425,7 @@ mod tests {
                 &keyspace,
                 &NeverStable { confirm: true },
                 |_, _| true,
-                (usize::MAX, 0),
+                usize::MAX,
                 now,
             );
             assert_eq!(collector.gc_epochs.len(), 1, "it waits until it is stable on the others");
@@ -457,7 +454,7 @@ mod tests {
                 &keyspace,
                 &NeverStable { confirm: false },
                 |_, _| true,
-                (usize::MAX, 0),
+                usize::MAX,
                 now,
             );
         }

@@ -180,12 +180,10 @@ impl ClosedGcEpoch {
         self.enter_if_stepped(GcPhase::Confirmed);
     }
 
-    pub(super) fn mark_stable(&mut self, pass: &mut Pass<'_, impl Confirmations>, grace_ms: u64) {
+    pub(super) fn mark_stable(&mut self, pass: &mut Pass<'_, impl Confirmations>) {
         let Pass { keyspace, members, now, .. } = *pass;
-        let grace_over_ms = self.closed.mono_ms.saturating_add(grace_ms);
-        let is_due = now.mono_ms >= grace_over_ms
-            && members.passed_ms() >= self.closed.wall_ms
-            && members.confirmed(&members.needed(&self.may), grace_over_ms);
+        let is_due = members.passed_ms() >= self.closed.wall_ms
+            && members.confirmed(&members.needed(&self.may), self.closed.mono_ms);
         if is_due {
             let keys = self.take_expired(pass);
             keyspace.collector().archive_expired(&keys, &partly_delivered(members));

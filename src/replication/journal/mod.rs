@@ -58,7 +58,7 @@ pub(crate) const SUSPENDED: u8 = 9;
 /// everything again.
 pub(crate) const RESUMED: u8 = 10;
 /// Record kind: a [`ReplicaState`], then the slot map. It takes the place of [`REPLICA_STATE`] once
-/// there is more than one node group, so that f80affc and 7d72417 refuse the log.
+/// there is more than one node group.
 pub(crate) const DIVIDED_STATE: u8 = 12;
 /// Record kind: the node has dropped all keys in these key slots, because other groups have them.
 /// The payload is a list of slots.

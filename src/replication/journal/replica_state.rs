@@ -10,7 +10,7 @@ use crate::members::InSyncReplicas;
 use crate::rejoin::{ReplayedBatches, UnreplicatedKeys};
 use crate::versions::Inbound;
 use crate::wire::message::TrailingField;
-use crate::wire::{Departures, VersionVector, ViewEntry, VoterRecord, vector};
+use crate::wire::{Departures, ProtocolVersion, VersionVector, ViewEntry, VoterRecord, vector};
 use headcount_base::{NodeId, Replica, Stamp, UnixMs, is_planted};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -41,11 +41,11 @@ pub struct ReplicaState {
     pub(crate) in_sync_replicas: InSyncReplicas,
     #[serde(skip)]
     pub(crate) slot_map: SlotMap,
-    /// The encodings that all members have announced, so that a node which restarts while one is
-    /// away goes on using them. This number and the next three fields end each record, unless they
-    /// are empty.
+    /// The protocol version that all members have announced, so that a node which restarts while
+    /// one is away goes on using it. This number and the next three fields end each record, unless
+    /// they are empty.
     #[serde(skip)]
-    pub(crate) common_encodings: u64,
+    pub(crate) common_version: ProtocolVersion,
     #[serde(skip)]
     pub(crate) unfetched: Unfetched,
     #[serde(skip)]
@@ -157,11 +157,12 @@ impl ReplicaState {
     }
 
     fn finish(&self, kind: u8, mut payload: Vec<u8>) -> JournalRecord {
+        let version = self.common_version.to_stored();
         let has_unlisted = self.epochs.has_unlisted;
         let has_voters = self.voters != VoterRecord::default();
         let restored_ms = self.restored_ms.or(has_voters.then_some(UnixMs::ZERO));
         if self.departures != Departures::default() || restored_ms.is_some() || has_unlisted {
-            let rest = (self.common_encodings, &self.unfetched, &self.departures);
+            let rest = (version, &self.unfetched, &self.departures);
             payload.extend(postcard::to_stdvec(&rest).unwrap_or_default());
             payload.extend(restored_ms.into_iter().flat_map(|ms| ms.get().to_le_bytes()));
             payload.extend((has_unlisted || has_voters).then_some(u8::from(has_unlisted)));
@@ -170,11 +171,9 @@ impl ReplicaState {
                 payload.extend(postcard::to_stdvec(&voters).unwrap_or_default());
             }
         } else if self.unfetched != Unfetched::default() {
-            payload.extend(
-                postcard::to_stdvec(&(self.common_encodings, &self.unfetched)).unwrap_or_default(),
-            );
-        } else if self.common_encodings != 0 {
-            payload.extend(postcard::to_stdvec(&self.common_encodings).unwrap_or_default());
+            payload.extend(postcard::to_stdvec(&(version, &self.unfetched)).unwrap_or_default());
+        } else if version != 0 {
+            payload.extend(postcard::to_stdvec(&version).unwrap_or_default());
         }
         JournalRecord { kind, payload }
     }
@@ -215,7 +214,8 @@ impl ReplicaState {
             (state.in_sync_replicas, rest) = postcard::take_from_bytes(rest).ok()?;
             (state.slot_map, rest) = SlotMap::take(rest)?;
         }
-        (state.common_encodings, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
+        let (version, mut rest) = postcard::take_from_bytes(rest).unwrap_or_default();
+        state.common_version = ProtocolVersion::from_stored(version);
         (state.unfetched, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
         (state.departures, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
         if let Some((restored_ms, after)) = rest.split_first_chunk() {
@@ -245,7 +245,7 @@ impl ReplicaState {
             && self.view == later.view
             && self.slot_map == later.slot_map
             && self.in_sync_replicas == later.in_sync_replicas
-            && self.common_encodings == later.common_encodings
+            && self.common_version == later.common_version
             && self.quorum == later.quorum
             && self.departures == later.departures
             && self.restored_ms == later.restored_ms
@@ -275,7 +275,7 @@ impl ReplicaState {
         (self.view, self.quorum) = (later.view, later.quorum);
         (self.in_sync_replicas, self.slot_map) = (later.in_sync_replicas, later.slot_map);
         (self.epochs, self.record_groups) = (later.epochs, later.record_groups);
-        (self.common_encodings, self.departures) = (later.common_encodings, later.departures);
+        (self.common_version, self.departures) = (later.common_version, later.departures);
         (self.restored_ms, self.voters) = (later.restored_ms, later.voters);
     }
 

@@ -11,12 +11,8 @@
 //! later batch back, and asks for the states of the other keys unless they arrive soon
 //! (`engine::held_frames`).
 //!
-//! Earlier releases hold nothing back. While one is a member, a node adds the current states of the
-//! other keys to its batch, and marks them again. Only keys whose state was new to it make it do
-//! so, or a state that returns to its writer would echo for ever.
-//!
-//! In both cases the marks count how often a state has been forwarded, and a node discards it once
-//! it can have passed every node that keeps it.
+//! The marks count how often a state has been forwarded, and a node discards it once it can have
+//! passed every node that keeps it.
 
 use crate::wire::batch::DbKey;
 use crate::wire::{Marked, VersionVector, vector};
@@ -149,8 +145,8 @@ impl AtomicWrites {
     }
 
     /// Returns what a peer lacks that `has` the commands of these batches, and was `sent` the
-    /// atomic writes up to a number, which is raised. The result is that of
-    /// [`AtomicWrites::take_with`], and its upper bound.
+    /// atomic writes up to a number, which is raised. The result is the merged state for each key
+    /// and each hop count that it will have, and the upper bound of these states.
     pub(crate) fn lacked_by(
         &self,
         has: &VersionVector,
@@ -169,30 +165,6 @@ impl AtomicWrites {
 
     fn after(&self, number: u64) -> impl Iterator<Item = &AtomicWrite> {
         self.writes.range(self.writes.partition_point(|write| write.number <= number)..)
-    }
-
-    /// Removes the atomic writes that have to be sent with the keys `written`: those with a
-    /// new state of one of the keys or, transitively, of a key that is sent with them. Returns the
-    /// merged state for each key and each hop count that it will have.
-    pub(crate) fn take_with(
-        &mut self,
-        written: impl Iterator<Item = DbKey>,
-    ) -> BTreeMap<(DbKey, u8), Key> {
-        let mut keys: HashSet<DbKey, FixedState> = written.collect();
-        let mut taken: BTreeMap<(DbKey, u8), Key> = BTreeMap::new();
-        let is_sent = |write: &AtomicWrite, keys: &HashSet<DbKey, FixedState>| {
-            write.deltas.iter().any(|marked| marked.is_new && keys.contains(&marked.key))
-        };
-        while let Some(at) = self.writes.iter().position(|write| is_sent(write, &keys))
-            && let Some(write) = self.writes.remove(at)
-        {
-            self.release(&write);
-            for Marked { key, state, hops, .. } in write.deltas {
-                keys.insert(key.clone());
-                taken.entry((key, hops + 1)).or_default().merge(&state, Tombstones::KEEP);
-            }
-        }
-        taken
     }
 
     fn drop_first(&mut self) {
@@ -219,8 +191,9 @@ fn release_key(keys: &mut HashMap<DbKey, u32, FixedState>, key: &DbKey) -> bool 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use headcount_base::Replica;
 
-    /// Two nodes write to one of two keys in turn, and no member confirms anything.
+    /// Each node gets two keys from the one before it, and no member confirms anything.
     #[test]
     fn keys_are_forwarded_until_they_can_have_passed_every_node() {
         let marked = |(key, hops)| Marked { key, state: Key::default(), hops, is_new: true };
@@ -230,13 +203,13 @@ mod tests {
             let forwards = (0..100).take_while(|_| {
                 let mut atomic_writes = AtomicWrites::default();
                 atomic_writes.note(
-                    VersionVector::new(),
+                    VersionVector::from([(Replica { node: 1, epoch: 1 }, 1)]),
                     VersionVector::new(),
                     sent.drain(..).map(marked).collect(),
                     0,
                     nodes,
                 );
-                sent.extend(atomic_writes.take_with(keys.iter().take(1).cloned()).into_keys());
+                sent.extend(atomic_writes.lacked_by(&VersionVector::new(), &mut 0).0.into_keys());
                 sent.len() == 2
             });
             assert_eq!(forwards.count(), nodes - 2);

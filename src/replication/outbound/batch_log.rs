@@ -79,8 +79,12 @@ pub(crate) enum BatchAudience {
     /// A node of another group, which gets only the keys that other groups keep. Batches without
     /// any are held back, and are then announced together as `EmptyBatches`.
     OtherGroup,
-    /// A node of another group that does not know `EmptyBatches`, and so gets every batch.
-    EveryBatch,
+}
+
+impl BatchAudience {
+    pub(crate) fn of(is_in_my_group: bool) -> BatchAudience {
+        if is_in_my_group { BatchAudience::OwnGroup } else { BatchAudience::OtherGroup }
+    }
 }
 
 /// A prefix of a batch log that all members have confirmed at some time.
@@ -193,7 +197,7 @@ impl BatchLog {
     pub(crate) fn last_due(&self, reader: BatchAudience) -> u64 {
         match reader {
             BatchAudience::OtherGroup => self.shared.last().max(self.awaited_remotely),
-            BatchAudience::OwnGroup | BatchAudience::EveryBatch => self.last,
+            BatchAudience::OwnGroup => self.last,
         }
     }
 

@@ -9,7 +9,7 @@ use super::baselines::Baselines;
 use crate::caller::Now;
 use crate::groups::Division;
 use crate::wire::batch::{BatchHead, DbKey, Deltas, parts, report_too_large};
-use crate::wire::{EncodedFrame, Marks, VersionVector, vector};
+use crate::wire::{EncodedFrame, Marks, vector};
 use headcount_base::{MonoMs, Name, Replica, Stamp, is_planted};
 use headcount_crdt::{Delta, Incarnation, Kind};
 use headcount_store::{DrainExtent, DrainTarget, Drained, Keyspace};
@@ -162,14 +162,13 @@ fn is_of_limit(delta: &Delta<'_>) -> bool {
 
 impl Outbound {
     /// Drains the store into the open batch, and returns the frames of batches that have become
-    /// full. `may` is the upper bound of this node's state. Unless `needs_states` is set, because
-    /// peers or the log read them, the batches are empty.
+    /// full. Unless `needs_states` is set, because peers or the log read them, the batches are
+    /// empty.
     #[inline(never)] // benches/instructions counts the calls of this function.
     pub(crate) fn drain(
         &mut self,
         context: &BatchContext<'_>,
         extent: DrainExtent,
-        may: &VersionVector,
         needs_states: bool,
     ) -> Vec<EncodedFrame> {
         let (keyspace, now_ms) = (context.keyspace, context.now.wall_ms);
@@ -205,15 +204,12 @@ impl Outbound {
             draft.add(division, drained, &mut make_room);
             make_room(draft);
         });
-        // Multi-key commands cannot be blocked while a script runs.
-        let is_whole = extent == DrainExtent::Whole;
-        if !split.is_empty() && self.are_batches_held {
+        if !split.is_empty() {
             self.note_needs(draft, division, &split);
-        } else if !split.is_empty() && is_whole {
-            self.complete_commands(context, draft, may);
         }
         // The log needs even an empty batch: its number tells which states precede a deletion.
         if draft.states.deltas.count() > 0 || has_changes && target == DrainTarget::Log {
+            let is_whole = extent == DrainExtent::Whole;
             let upto = if is_whole { stamp } else { earlier.unwrap_or(Stamp::NEVER) };
             open.end = context.end(upto);
             self.open = Some(open);
@@ -244,36 +240,6 @@ impl Outbound {
             vector::join(&mut states.marks.needs, &needs.all);
         }
         vector::join(&mut draft.states.marks.needs, &needs.direct);
-    }
-
-    /// Adds the keys that other nodes have written atomically with keys of the batch, because some
-    /// members may lack them (see `atomic_writes`).
-    fn complete_commands(
-        &mut self,
-        context: &BatchContext<'_>,
-        draft: &mut Draft,
-        may: &VersionVector,
-    ) {
-        let (keyspace, division) = (context.keyspace, context.division);
-        let _blocked = keyspace.merge_together();
-        let target = DrainTarget::Peers { now_ms: context.now.wall_ms.get() };
-        keyspace.drain(target, DrainExtent::MultiKeyWrites, &mut |drained| {
-            draft.add(division, drained, |_| {});
-        });
-        let written = draft.baselines.iter().map(|(key, _)| key);
-        for (((db, name), hops), merged) in self.atomic_writes.take_with(written) {
-            if let Some(part) = keyspace.states().part(db, &name, &merged) {
-                draft.push(division, (db, &name), &Delta::Key(&part), Some(hops));
-            }
-        }
-        let mut may = may.clone();
-        if self.batch_log.last() > 0 {
-            vector::raise(&mut may, context.me, self.batch_log.last());
-        }
-        if let Some(states) = &mut draft.remote {
-            states.marks.may.clone_from(&may);
-        }
-        draft.states.marks.may = may;
     }
 
     /// Frees the buffers for encoding batches. The engine calls this when nothing was written.

@@ -39,8 +39,6 @@ pub(crate) struct Outbound {
     /// Buffers that are reused for encoding batches.
     buffers: BatchBuffers,
     atomic_writes: AtomicWrites,
-    /// Whether all members hold a batch back until they have the commands that it needs.
-    pub(crate) are_batches_held: bool,
     /// The keys that multi-key commands have changed in the latest batches.
     atomic_keys: Vec<DbKey>,
     /// Whether the latest batches change a limit.

@@ -104,7 +104,6 @@ impl ClockOffset {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire::message::TrailingField;
 
     #[test]
     fn half_of_the_round_trip_is_taken_off() {
@@ -117,7 +116,7 @@ mod tests {
             wall_ms: UnixMs::new(5_060),
             echo_wall_ms: UnixMs::new(1_000),
             echo_age_ms: 20,
-            durable: TrailingField(0),
+            durable: 0,
         };
         // This node's ack left at 1000 and took 50 ms. The peer answered 20 ms later, at 1070 by
         // this node's clock and 5060 by its own, and its ack took another 50 ms.
@@ -135,7 +134,7 @@ mod tests {
         let mut offset = ClockOffset::default();
         let mut heard_ms = |wall_ms, echo_wall_ms, here_ms| {
             let (epoch, delivered, held, echo_age_ms) = (0, 0, 0, 0);
-            let durable = TrailingField(0);
+            let durable = 0;
             let ack = Ack {
                 written: Default::default(),
                 epoch,
@@ -166,7 +165,7 @@ mod tests {
             let wall_ms = sent_ms + trip_ms / 2 + ahead_ms;
             let (epoch, delivered, held) = (0, 0, 0);
             let (echo_wall_ms, echo_age_ms) = (sent_ms, 0);
-            let durable = TrailingField(0);
+            let durable = 0;
             let ack = Ack {
                 written: Default::default(),
                 epoch,

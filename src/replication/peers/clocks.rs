@@ -8,7 +8,6 @@ use super::PeerTable;
 use super::clock_offset::ClockOffset;
 use super::peer::PeerState;
 use crate::caller::{InputFault, Now};
-use crate::capabilities::Capability;
 use headcount_base::clock::MedianClock;
 use headcount_base::{NodeId, Stamp, UnixMs};
 use headcount_store::Keyspace;
@@ -102,15 +101,11 @@ impl PeerTable {
         }
     }
 
-    /// Whether a peer's stamps may be merged however far ahead they are. First, the peer's clock
-    /// has to be right by now, so that later stamps will not be further ahead. Second, all
-    /// connected nodes have to merge such stamps too, because this node's own stamps follow the
-    /// merged ones.
+    /// Whether a peer's stamps may be merged however far ahead they are. The peer's clock has to be
+    /// right by now, so that later stamps will not be further ahead.
     fn trusts_clock_of(&self, node: NodeId, max_ahead_ms: u64) -> bool {
         let offset_ms = self.get(&node).and_then(|peer| peer.clock.offset.offset_ms());
-        let mut connected = self.values().filter(|peer| peer.incoming_id().is_some());
         offset_ms.is_some_and(|ms| ms.unsigned_abs() <= max_ahead_ms)
-            && connected.all(|peer| peer.knows(Capability::StampsAhead))
     }
 
     /// Logs once that a peer's clock is off by more than `limit_ms`, and once that it agrees again.

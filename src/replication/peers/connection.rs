@@ -144,8 +144,8 @@ impl IncomingConnection {
 
     /// Records that a whole frame has arrived.
     pub(crate) fn note_frame(&mut self, is_for_engine: bool) {
-        // A frame that bypasses the engine may overtake the notice, without which the peer would
-        // count as serving clients (`compat::WITHOUT_NOTICE`).
+        // A frame that bypasses the engine may overtake the notice, and the peer must not count
+        // as up before that.
         (self.is_used, self.pieces) = (self.is_used || is_for_engine, 0);
     }
 
@@ -401,17 +401,11 @@ impl OutgoingConnection {
     }
 
     /// Queues a version report after batch `after_seq` if one is due.
-    pub(crate) fn push_report(
-        &mut self,
-        report: &mut ReportFrames,
-        keeps_histories: bool,
-        after_seq: u64,
-        now: Now,
-    ) {
+    pub(crate) fn push_report(&mut self, report: &mut ReportFrames, after_seq: u64, now: Now) {
         if self.is_report_due(now) {
             self.report_due_ms = MonoMs::NEVER;
             self.flush(after_seq);
-            let frame = report.next_for(keeps_histories.then_some(&mut self.sent_histories));
+            let frame = report.next_for(&mut self.sent_histories);
             let kind = QueuedKind::VersionReport;
             let after_seq = if is_planted!(ReportOvertakes) { 0 } else { after_seq };
             self.queue.push_back(QueuedFrame { after_seq, frame, kind });

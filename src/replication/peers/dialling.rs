@@ -115,7 +115,6 @@ impl PeerTable {
         let connections = self.get_or_add(greeting.node, &greeting.address, now).greeted(greeting);
         self.close(connections, "the peer has restarted");
         self.dials.add_member(&greeting.address, greeting.node);
-        self.publish_capabilities();
     }
 
     /// Records that a node has answered at an address that was dialled. Returns false if
@@ -198,7 +197,6 @@ impl PeerTable {
             peer.note_joined(sent);
         }
         self.dials.add_member(&after.address, node);
-        self.publish_capabilities();
     }
 }
 

@@ -12,7 +12,6 @@ mod dial_scheduler;
 mod dialling;
 mod freshness;
 mod held_frames;
-mod member_capabilities;
 mod peer;
 mod position;
 mod regions;
@@ -23,17 +22,17 @@ mod tunnels;
 pub use clock_offset::ClockOffset;
 pub(crate) use connection::QueuedKind;
 pub(crate) use held_frames::{HeldFrame, HeldFrames};
-pub use member_capabilities::MemberCapabilities;
 pub(crate) use peer::{ArrivedReport, PeerState, boots_digest};
 pub(crate) use regions::{Distance, SilenceLimits, Source};
 
 use super::caller::{ConnectionId, Now};
 use super::wire::message::Parted;
-use super::wire::{EncodedFrame, HealthReport, Notice, Place, ViewEntry};
+use super::wire::{
+    EncodedFrame, HealthReport, Notice, PeerRefusal, Place, ProtocolVersion, ViewEntry,
+};
 use dial_scheduler::DialScheduler;
 use headcount_base::{MonoMs, Name, NodeId, Replica};
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 const SILENT: &str = "the peer is silent";
 
@@ -58,10 +57,6 @@ pub(crate) struct PeerTable {
     /// When a silent peer has to be reached through a tunnel.
     ways_due_ms: MonoMs,
     counts: PeerCounts,
-    capabilities: Arc<MemberCapabilities>,
-    /// The encodings that clients' writes have used. A node that joins has to read them anyway, so
-    /// they stay in use while its notice is on its way.
-    used_encodings: u64,
 }
 
 /// Statistics for INFO.
@@ -99,12 +94,7 @@ impl PeerTable {
 
     /// Returns the peer with this node id, and adds it if it was not known.
     fn get_or_add(&mut self, node: NodeId, address: &str, now: Now) -> &mut PeerState {
-        let used = self.used_encodings & self.capabilities.common_encodings();
-        self.of_nodes.entry(node).or_insert_with(|| {
-            let mut peer = PeerState::new(address, now);
-            peer.capabilities = peer.capabilities.with_stored(used);
-            peer
-        })
+        self.of_nodes.entry(node).or_insert_with(|| PeerState::new(address, now))
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&NodeId, &PeerState)> {
@@ -155,34 +145,22 @@ impl PeerTable {
         self.get(&node).is_some_and(PeerState::is_dialled)
     }
 
-    /// A handle by which commands learn what all members know.
-    pub(crate) fn capabilities(&self) -> Arc<MemberCapabilities> {
-        self.capabilities.clone()
+    /// The lowest protocol version of all peers. Without peers it is the oldest one, because a node
+    /// of that version may join.
+    pub(crate) fn common_version(&self) -> ProtocolVersion {
+        self.values().map(|peer| peer.version).min().unwrap_or_default()
     }
 
-    /// Publishes to `capabilities` from now on, because commands hold that handle already.
-    pub(crate) fn publish_capabilities_to(&mut self, capabilities: Arc<MemberCapabilities>) {
-        self.capabilities = capabilities;
-        self.publish_capabilities();
+    /// Takes over what [`PeerTable::common_version`] has returned in an earlier boot.
+    pub(crate) fn restore_version(&mut self, common: ProtocolVersion) {
+        self.values_mut().for_each(|peer| peer.version = common);
     }
 
-    /// Publishes the capabilities of all peers. Call this after any of them may have changed.
-    pub(crate) fn publish_capabilities(&self) {
-        self.capabilities
-            .publish(self.iter().map(|(node, peer)| (*node, peer.capabilities)).collect());
-    }
-
-    /// Records which encodings are in use. The caller serves clients.
-    pub(crate) fn note_used_encodings(&mut self) {
-        if self.values().any(|peer| peer.has_sent_view) {
-            self.used_encodings = self.capabilities.common_encodings();
-        }
-    }
-
-    /// Takes over what [`MemberCapabilities::common_encodings`] has returned in an earlier boot.
-    pub(crate) fn restore_encodings(&mut self, stored: u64) {
-        self.values_mut().for_each(|it| it.capabilities = it.capabilities.with_stored(stored));
-        self.publish_capabilities();
+    /// Closes the connections with a peer of a release before 0.5.0, and refuses further ones until
+    /// it restarts.
+    pub(crate) fn refuse_as_too_old(&mut self, node: NodeId) {
+        self.get_mut(&node).into_iter().for_each(|peer| peer.is_too_old = true);
+        self.hang_up(node, &PeerRefusal::TooOld(node).to_string());
     }
 
     /// Handles a peer's notice.
@@ -190,7 +168,6 @@ impl PeerTable {
         if let Some(peer) = self.of_nodes.get_mut(&node) {
             peer.set_distance(Distance::between(&self.place, &notice.place));
             peer.noticed(notice);
-            self.publish_capabilities();
         }
     }
 
@@ -282,7 +259,6 @@ impl PeerTable {
     pub(crate) fn remove(&mut self, node: NodeId, why: &str) {
         let Some(mut peer) = self.of_nodes.remove(&node) else { return };
         self.close(peer.hang_up(), &format!("node {node:08x} {why}"));
-        self.publish_capabilities();
         // The node's last batches may have reached only some of the members, so this node compares
         // itself with all of them.
         self.compare_with_all();
@@ -343,5 +319,34 @@ impl PeerTable {
         if let Some((_, peer)) = self.of_connection_mut(connection) {
             peer.transferred(connection, bytes, now);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::identity::ReplicaIdentity;
+    use crate::settings::ReplicationSettings;
+    use crate::wire::ClientAddress;
+    use headcount_base::UnixMs;
+
+    #[test]
+    fn the_common_version_is_the_lowest_that_a_peer_has_announced() {
+        let mut peers = PeerTable::default();
+        let boot = |peers: &mut PeerTable, node, mark| {
+            let mut identity = ReplicaIdentity::new(ReplicationSettings::for_tests(node), mark);
+            let greeting = identity.greeting(ClientAddress::default(), Vec::new());
+            peers.greeted(&greeting, Now::new(UnixMs::new(1), MonoMs::new(1)));
+        };
+        assert_eq!(peers.common_version(), ProtocolVersion::OLDEST);
+        [7, 8].into_iter().for_each(|node| boot(&mut peers, node, 1));
+        peers.noticed(NodeId::new(7), Notice::default());
+        assert_eq!(peers.common_version(), ProtocolVersion::OLDEST, "one has announced nothing");
+        let old = Notice { version: ProtocolVersion::OLDEST, ..Notice::default() };
+        peers.noticed(NodeId::new(8), old);
+        assert_eq!(peers.common_version(), ProtocolVersion::OLDEST);
+        peers.noticed(NodeId::new(8), Notice::default());
+        boot(&mut peers, 8, 2);
+        assert_eq!(peers.common_version(), ProtocolVersion::CURRENT, "it outlasts a restart");
     }
 }

@@ -15,12 +15,10 @@ use super::regions::Distance;
 use super::remote::OwedReports;
 use crate::anti_entropy::{AnswerContext, PeerSync, PreparedAnswer};
 use crate::caller::{ConnectionId, Now};
-use crate::capabilities::Capabilities;
-use crate::compat;
 use crate::wire::message::{Ack, SyncRequest, SyncResponse, VersionReport};
 use crate::wire::{
     BootId, Candidacy, ClientAddress, DepartureReport, Greeting, HealthReport, Marks, Notice,
-    PeerRefusal, Place, Service, VersionVector, ViewEntry, vector,
+    PeerRefusal, Place, ProtocolVersion, Service, VersionVector, ViewEntry, vector,
 };
 use detour::Detour;
 use headcount_base::{MonoMs, NodeId, Replica};
@@ -48,7 +46,10 @@ pub(crate) struct PeerState {
     candidacy: Option<Candidacy>,
     /// When the peer was last heard with both connections open, unless it is lost.
     reached_ms: Option<MonoMs>,
-    pub(super) capabilities: Capabilities,
+    /// The peer's protocol version, by the latest notice of any of its boots.
+    pub(super) version: ProtocolVersion,
+    /// Whether the peer's current boot runs a release before 0.5.0.
+    pub(super) is_too_old: bool,
     pub(crate) owed: OwedReports,
     standings: Standings,
     /// The peer's latest health report, and when it arrived (monotonic ms).
@@ -121,12 +122,7 @@ pub(crate) fn boots_digest(boots: impl IntoIterator<Item = (NodeId, u64)>) -> u6
 /// Identity and connections.
 impl PeerState {
     pub(crate) fn new(address: &str, now: Now) -> PeerState {
-        PeerState {
-            address: address.to_owned(),
-            known_ms: now.mono_ms,
-            capabilities: Capabilities::PRESUMED,
-            ..PeerState::default()
-        }
+        PeerState { address: address.to_owned(), known_ms: now.mono_ms, ..PeerState::default() }
     }
 
     pub(crate) fn address(&self) -> &str {
@@ -213,6 +209,11 @@ impl PeerState {
             && self.connection_number >= greeting.connection_number
     }
 
+    /// Whether this boot of the peer is known to run a release before 0.5.0.
+    pub(crate) fn is_too_old(&self, boot_id: BootId) -> bool {
+        self.is_too_old && self.boot_id == boot_id
+    }
+
     /// Refuses a process if another process of the same node is connected. The new one may have
     /// been started on a copy of the node's directory, and would take the node's place. A node that
     /// has restarted is admitted once the connection of its previous boot is closed.
@@ -234,7 +235,7 @@ impl PeerState {
         (self.replica, self.boot_id) = (Some(greeting.replica()), greeting.boot_id);
         self.connection_number = 0;
         (self.version_report, self.service, self.owed) = (None, None, OwedReports::default());
-        self.capabilities = self.capabilities.intersection(Capabilities::LASTING);
+        self.is_too_old = false;
         (self.standings, self.candidacy) = (Standings::default(), None);
         self.position.note_restart();
         let connections = self.hang_up();
@@ -365,9 +366,6 @@ impl PeerState {
         let is_first = !self.has_reported_collected && report.view == view;
         self.has_reported_collected |= is_first;
         self.kept = self.kept.max(report.kept);
-        if self.service.is_none() {
-            self.capabilities = compat::WITHOUT_NOTICE;
-        }
         let met_digest = boots_digest(report.met.iter().copied());
         let mut ahead = vector::beyond(&report.holds, holds);
         vector::join(&mut ahead, &report.may);
@@ -400,14 +398,9 @@ impl PeerState {
         self.incoming.as_mut()?.take_marks(seq)
     }
 
-    /// Whether the peer has a capability, or knows a data type.
-    pub(crate) fn knows(&self, needed: impl Into<Capabilities>) -> bool {
-        self.capabilities.contains(needed)
-    }
-
     pub(super) fn noticed(&mut self, notice: Notice) {
         (self.service, self.clients) = (Some(notice.service), notice.clients);
-        (self.capabilities, self.place) = (notice.capabilities, notice.place);
+        (self.version, self.place) = (notice.version, notice.place);
         self.fetches_from_afar = notice.fetches_from_afar;
         self.note_candidacy(notice.candidacy);
     }
@@ -432,9 +425,9 @@ impl PeerState {
         self.version_report.as_ref()
     }
 
-    /// `None` before the first version report, and for earlier releases.
+    /// `None` before the first version report.
     pub(crate) fn departure_report(&self) -> Option<&DepartureReport> {
-        self.version_report.as_ref()?.report.departures.0.as_deref()
+        Some(&self.version_report.as_ref()?.report.departures)
     }
 
     /// Adds the histories that a version report omits ([`VersionReport::complete`]).

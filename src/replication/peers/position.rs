@@ -58,7 +58,7 @@ impl PeerPosition {
     /// Handles an acknowledgement. Returns true if the peer has more than before.
     pub(crate) fn acknowledged(&mut self, ack: &Ack) -> bool {
         self.delivered = self.delivered.max(ack.delivered);
-        self.durable = self.durable.max(ack.durable.0);
+        self.durable = self.durable.max(ack.durable);
         let has_more = ack.held > self.has;
         self.has = self.has.max(ack.held);
         has_more

@@ -3,6 +3,7 @@
 
 use super::{PeerState, PeerTable};
 use crate::caller::Now;
+use crate::outbound::BatchAudience;
 use crate::outbound::BatchLog;
 use crate::wire::{Place, Service};
 use headcount_base::{MonoMs, NodeId};
@@ -101,7 +102,7 @@ impl PeerTable {
     ) -> MonoMs {
         let far = self.iter_mut().filter(|(_, peer)| peer.is_far());
         let due = far.map(|(node, peer)| {
-            let reader = peer.audience(is_in_my_group(*node));
+            let reader = BatchAudience::of(is_in_my_group(*node));
             peer.release_bundle((batch_log, reader), are_urgent, now)
         });
         self.bundles_due_ms = due.fold(MonoMs::NEVER, MonoMs::min);

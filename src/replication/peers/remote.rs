@@ -5,10 +5,8 @@
 //! only to collect garbage, which can wait. So they get theirs in turn, a few in each second. Peers
 //! in other regions get one in each second, and more only while they wait for a confirmation.
 
-use super::{PeerState, PeerTable};
+use super::PeerTable;
 use crate::caller::Now;
-use crate::capabilities::Capability;
-use crate::outbound::BatchAudience;
 use crate::wire::VersionVector;
 use headcount_base::{MonoMs, NodeId};
 
@@ -31,22 +29,6 @@ impl OwedReports {
     }
 }
 
-impl PeerState {
-    /// The kind of node that this peer is.
-    pub(crate) fn audience(&self, is_in_my_group: bool) -> BatchAudience {
-        match (is_in_my_group, self.knows(Capability::QuietGroups)) {
-            (true, _) => BatchAudience::OwnGroup,
-            (false, true) => BatchAudience::OtherGroup,
-            (false, false) => BatchAudience::EveryBatch,
-        }
-    }
-
-    /// Whether this peer is in another group, and does without prompt version reports.
-    pub(crate) fn is_remote(&self, is_in_my_group: bool) -> bool {
-        self.audience(is_in_my_group) == BatchAudience::OtherGroup
-    }
-}
-
 impl PeerTable {
     /// Schedules the heartbeats and version reports of this second. Unless the report
     /// `has_changed`, peers at rest get only a heartbeat.
@@ -59,12 +41,12 @@ impl PeerTable {
         let mut waiting = Vec::new();
         for (node, peer) in self.iter_mut() {
             peer.heartbeat_soon();
-            let is_at_rest = peer.version_report().is_some_and(|it| it.report.is_at_rest.0);
+            let is_at_rest = peer.version_report().is_some_and(|it| it.report.is_at_rest);
             let is_wanted = has_changed || !is_at_rest;
             // A new connection begins with a report.
             let is_owed =
                 peer.outgoing_id().is_some() && (is_wanted || peer.owed.since_ms.is_some());
-            if is_owed && peer.is_remote(is_in_my_group(*node)) {
+            if is_owed && !is_in_my_group(*node) {
                 waiting.push((*peer.owed.since_ms.get_or_insert(now.mono_ms), peer));
             } else if is_owed {
                 peer.owed.since_ms = None;
@@ -91,7 +73,7 @@ impl PeerTable {
             let held = peer.replica().and_then(|it| certain.get(&it)).copied().unwrap_or(0);
             let is_prompt = !peer.is_far() || exchange || peer.owed.requested.is_some();
             let is_awaited = peer.owed.requested.take_if(|seq| *seq <= held).is_some();
-            if is_awaited && exchange || is_prompt && !peer.is_remote(is_in_my_group(*node)) {
+            if is_awaited && exchange || is_prompt && is_in_my_group(*node) {
                 peer.report_soon();
             }
         }

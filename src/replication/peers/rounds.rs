@@ -3,7 +3,6 @@
 use super::peer::{ArrivedReport, PeerState};
 use super::{PeerTable, Source};
 use crate::caller::Now;
-use crate::capabilities::Capability;
 use crate::settings::{PageSize, ReplicationSettings};
 use crate::wire::batch::StatesHead;
 use crate::wire::{Service, VersionVector};
@@ -66,7 +65,6 @@ impl PeerTable {
                 peer.sync.resume_round(now);
             } else {
                 self.counts.rounds += 1;
-                let page = peer.knows(Capability::Transfers).then_some(page);
                 let questions = peer.sync.begin_round(self.counts.rounds, holds.clone(), page, now);
                 questions.into_iter().for_each(|question| peer.send(question));
             }
@@ -164,14 +162,13 @@ impl PeerTable {
             && (peer.reaches(batch_log.node_id()) || !peer.has_reported_on_connection())
     }
 
-    /// Records that the states of a peer's answer are merged, and asks the next questions.
+    /// Records that the states of a peer's answer are merged.
     pub(crate) fn states_merged(&mut self, node: NodeId, head: &StatesHead, now: Now) {
         let Some(peer) = self.of_nodes.get_mut(&node) else { return };
         if head.round != 0 {
             self.counts.keys_pulled += u64::from(head.states);
         }
-        let questions = peer.sync.merged(head, now);
-        questions.into_iter().for_each(|question| peer.send(question));
+        peer.sync.merged(head, now);
     }
 
     /// Ends the round with a peer if it is complete, and returns what the peer held when it began:

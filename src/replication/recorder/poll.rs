@@ -154,9 +154,7 @@ impl Obstacle {
     pub(super) fn describe(self) -> String {
         match self {
             Obstacle::Silent(node) => {
-                format!(
-                    "node {node:08x} does not answer within a second, or runs an earlier release"
-                )
+                format!("node {node:08x} does not answer within a second")
             }
             Obstacle::Ahead(node) => {
                 format!("the writes that node {node:08x} has do not arrive within a second")

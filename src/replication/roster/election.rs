@@ -87,7 +87,6 @@ impl Election {
         own: Option<Choice>,
         peers: &[&RosterEntry],
     ) -> Option<Choice> {
-        let by_seniority = peers.iter().any(|peer| peer.is_of_earlier_release());
         let direct = || peers.iter().filter_map(|peer| peer.candidate());
         let relayed = connected_choices(peers).filter_map(|(_, choice)| {
             let contact = peers.iter().find(|peer| peer.node == choice.node)?.contact;
@@ -95,14 +94,14 @@ impl Election {
             let is_first_hand = choice.contact != Contact::Lost && !is_planted!(PeersChoiceIgnored);
             (is_first_hand && contact != Contact::Connected).then_some(Choice { contact, ..choice })
         });
-        let first = best(direct().chain(relayed).chain(own), by_seniority)?;
-        if first.node != me || by_seniority {
+        let first = best(direct().chain(relayed).chain(own))?;
+        if first.node != me {
             return Some(first);
         }
         // A primary does not hand over for seniority alone.
         let is_better =
             |it: &Choice| it.contact == Contact::Connected && it.merit.key() < first.merit.key();
-        best(direct().filter(is_better), false).or(Some(first))
+        best(direct().filter(is_better)).or(Some(first))
     }
 
     /// The node to which requests for a primary go: that node, or a peer that is connected to it.

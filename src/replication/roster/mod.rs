@@ -46,18 +46,13 @@ pub struct RosterEntry {
     pub priority: u32,
     /// The node that this member takes for the primary, which may be itself.
     pub follows: Option<NodeId>,
-    /// `None` for an earlier release.
+    /// `None` until the member has announced one.
     pub(crate) candidacy: Option<Candidacy>,
 }
 
-/// Why FAILOVER has no successor.
+/// FAILOVER has found no node that is connected, serves clients, and is as healthy as the primary.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum NoSuccessor {
-    /// This node runs an earlier release, and would go on following the most senior one.
-    EarlierRelease(NodeId),
-    /// No such node is connected, serves clients, and is as healthy as the primary.
-    Unfit,
-}
+pub struct NoSuccessor;
 
 /// The default of `replica-priority`.
 pub(crate) const USUAL_PRIORITY: u32 = 100;
@@ -112,11 +107,6 @@ impl RosterEntry {
         self.is_alive() && self.follows == Some(node) && self.service != Service::Loading
     }
 
-    /// Whether the member ranks nodes by their seniority alone.
-    pub(crate) fn is_of_earlier_release(&self) -> bool {
-        self.is_alive() && self.candidacy.is_none() && self.service != Service::Loading
-    }
-
     /// The member as a candidate; `None` if it cannot be the primary.
     fn candidate(&self) -> Option<Choice> {
         let Candidacy { merit, choice, .. } = self.candidacy.unwrap_or_default();
@@ -132,11 +122,8 @@ impl RosterEntry {
 }
 
 /// Returns the best of some candidates of one group. This is the only ranking of nodes.
-fn best(candidates: impl Iterator<Item = Choice>, by_seniority: bool) -> Option<Choice> {
-    let rank = |it: &Choice| (!by_seniority).then(|| (it.claim, it.merit.key()));
-    candidates
-        .filter(|it| !by_seniority || it.contact == Contact::Connected)
-        .min_by_key(|it| (rank(it), it.seniority, it.node, it.contact))
+fn best(candidates: impl Iterator<Item = Choice>) -> Option<Choice> {
+    candidates.min_by_key(|it| (it.claim, it.merit.key(), it.seniority, it.node, it.contact))
 }
 
 impl Roster {
@@ -175,8 +162,7 @@ impl Roster {
         let own = self.entries.first().filter(|me| me.group == group).and_then(|me| me.follows);
         own.filter(|node| self.member(*node).is_some_and(&is_usable)).or_else(|| {
             let usable = self.of_group(group).filter(|entry| is_usable(entry));
-            let by_seniority = self.of_group(group).any(RosterEntry::is_of_earlier_release);
-            Some(best(usable.filter_map(RosterEntry::candidate), by_seniority)?.node)
+            Some(best(usable.filter_map(RosterEntry::candidate))?.node)
         })
     }
 
@@ -198,9 +184,6 @@ impl Roster {
         group: &str,
         wanted: Option<NodeId>,
     ) -> Result<NodeId, NoSuccessor> {
-        if let Some(old) = self.of_group(group).find(|entry| entry.is_of_earlier_release()) {
-            return Err(NoSuccessor::EarlierRelease(old.node));
-        }
         let primary = self.primary_of(group).and_then(|node| self.member(node));
         let is_fit = |entry: &RosterEntry| {
             entry.is_online()
@@ -208,6 +191,6 @@ impl Roster {
                 && primary
                     .is_none_or(|it| it.node != entry.node && entry.condition() <= it.condition())
         };
-        self.first_of(group, is_fit).ok_or(NoSuccessor::Unfit)
+        self.first_of(group, is_fit).ok_or(NoSuccessor)
     }
 }

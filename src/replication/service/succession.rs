@@ -40,8 +40,6 @@ pub(crate) struct PeerFacts {
     pub(crate) is_connected: bool,
     /// Whether the peer sends keepalives, or has just done so.
     pub(crate) is_busy: bool,
-    /// Whether the peer is known to lack `Capability::Consent`.
-    pub(crate) never_consents: bool,
     /// Whether this node has heard the peer since its own start.
     pub(crate) was_heard: bool,
     /// How long the peer has been silent while this node was running.
@@ -83,8 +81,6 @@ pub(crate) struct Succession {
     last_served: u64,
     /// Whether another node may have become the primary without this one's consent.
     has_rival: bool,
-    /// Whether a node of the group runs a release without candidacies.
-    pub(crate) has_earlier_release: bool,
     published: Arc<PrimaryRole>,
 }
 
@@ -204,7 +200,6 @@ impl Succession {
         let has_lost_several = facts.peers.iter().filter(is_just_lost).count() > 1;
         let is_awaited = |peer: &&PeerFacts| match self.consent_in(&peer.standing) {
             Some(_) => !peer.is_caught_up_with,
-            None if peer.is_connected && peer.never_consents => peer.service == Service::Ending,
             None if peer.is_connected || peer.is_busy => true,
             // The peer may be the primary, and about to connect again.
             None if consents().any(|consent| consent.connected.contains(&peer.node)) => {

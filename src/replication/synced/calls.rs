@@ -32,8 +32,6 @@ pub struct MissingNode {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Lack {
     Disconnected,
-    /// The node's release does not answer.
-    EarlierRelease,
     /// The node is loading its data, or has yet to merge its writes from before it was removed.
     Loading,
     Unanswered,

@@ -64,14 +64,14 @@ impl<'a> VersionReports<'a> {
     /// Whether all other members have reported at least this progress in the current step of the
     /// move protocol.
     pub(crate) fn have_moved(&self, progress: MoveProgress) -> bool {
-        self.all(|arrived| arrived.report.move_progress.0 >= progress)
+        self.all(|arrived| arrived.report.move_progress >= progress)
     }
 
     /// Whether a member has reported at least this progress in the current step of the move
     /// protocol.
     pub(crate) fn has_moved(&self, node: NodeId, progress: MoveProgress) -> bool {
         let view = self.view.hash();
-        self.of(node).is_some_and(|it| it.view == view && it.move_progress.0 >= progress)
+        self.of(node).is_some_and(|it| it.view == view && it.move_progress >= progress)
     }
 
     /// Returns the members that no other member can reach. Returns `None` unless all remaining
@@ -96,7 +96,7 @@ impl<'a> VersionReports<'a> {
     /// The number of the last connection that a boot of `node` has dialled to the member `to`, if
     /// that member has reported it.
     pub(crate) fn last_connection(&self, node: NodeId, boot_id: BootId, to: NodeId) -> Option<u64> {
-        let parted = &self.of(to)?.parted.0;
+        let parted = &self.of(to)?.parted;
         let known = parted.iter().find(|parted| parted.node == node && parted.mark == boot_id.mark);
         known.map(|parted| parted.connection_number)
     }
@@ -227,7 +227,7 @@ impl Confirmations for VersionReports<'_> {
     fn confirmed(&self, may: &VersionVector, since_ms: MonoMs) -> bool {
         covers(self.certain(), may)
             && self.all(|member| member.at_ms >= since_ms && covers(&member.report.holds, may))
-            && self.arrived().all(|report| report.passed_ms.0 != Some(UnixMs::ZERO))
+            && self.arrived().all(|report| report.passed_ms != UnixMs::ZERO)
             && self.has_heard()
     }
 
@@ -239,10 +239,10 @@ impl Confirmations for VersionReports<'_> {
 
     fn passed_ms(&self) -> UnixMs {
         let passed_ms = |node| match self.of(node) {
-            Some(it) if self.versions.has_all_from(node, &it.may) => it.passed_ms.0,
-            _ => Some(UnixMs::ZERO),
+            Some(it) if self.versions.has_all_from(node, &it.may) => it.passed_ms,
+            _ => UnixMs::ZERO,
         };
-        self.others().filter_map(passed_ms).min().unwrap_or(UnixMs::NEVER)
+        self.others().map(passed_ms).min().unwrap_or(UnixMs::NEVER)
     }
 
     fn partly_delivered(&self) -> Vec<NodeId> {

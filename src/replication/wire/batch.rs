@@ -46,10 +46,9 @@ pub struct StatesHead {
 /// The kind of question that a frame of states answers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AnswerKind {
-    /// States of keys on a page of fingerprints. The first `answered` of the requested positions
-    /// are answered.
+    /// The encoding of [`AnswerKind::WHOLE`]. Nothing reads its field.
     Page { answered: u32 },
-    /// Tombstones. `next` is the position from which to ask for more; `None` after the last ones.
+    /// The encoding of [`AnswerKind::PARTS`]. Nothing reads its field.
     Tombstones { next: Option<u32> },
     /// States that were requested by name. The first `answered` of the keys are answered.
     Named { answered: u32 },
@@ -58,8 +57,9 @@ pub enum AnswerKind {
 /// The kinds of states that a reply follows, which says what they answer.
 impl AnswerKind {
     /// States that close the causal gaps of their keys, at the latest when their transfer ends.
-    pub(crate) const WHOLE: AnswerKind = AnswerKind::Page { answered: 0 };
-    pub(crate) const PARTS: AnswerKind = AnswerKind::Tombstones { next: None };
+    pub const WHOLE: AnswerKind = AnswerKind::Page { answered: 0 };
+    /// Tombstones, or other parts of states.
+    pub const PARTS: AnswerKind = AnswerKind::Tombstones { next: None };
 }
 
 /// The state of a key as received from a peer.

@@ -3,7 +3,7 @@
 use headcount_base::NodeId;
 use serde::{Deserialize, Serialize};
 
-/// The last part of a notice. Earlier releases do not send it.
+/// The part of a notice that follows the protocol version.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Candidacy {
     pub(crate) merit: Merit,

@@ -8,11 +8,9 @@ use bytes::Bytes;
 /// Numbers and encodes the frames of one connection.
 #[derive(Debug, Default)]
 pub struct FrameWriter {
-    /// Whether to compress what clients have written against earlier frames. The peer must have
-    /// `Capability::ShortFrames`.
+    /// Whether to compress what clients have written against earlier frames.
     pub shortens: bool,
-    /// Whether [`FrameWriter::push`] bundles small frames. The peer must have
-    /// `Capability::Bundles`.
+    /// Whether [`FrameWriter::push`] bundles small frames.
     pub bundles: bool,
     number: u32,
     history: History,

@@ -105,6 +105,11 @@ pub enum PeerRefusal {
     Tls,
     #[error("in protected mode, nodes of other machines need a cluster-secret")]
     Protected,
+    #[error(
+        "node {0:08x} runs a release before 0.5.0. Upgrade all nodes to 0.5.0 first, or stop all nodes and start \
+         them with this release"
+    )]
+    TooOld(NodeId),
 }
 
 /// The answer to a removed node while members are away. `refusal` ignores these members. The node

@@ -10,14 +10,13 @@
 //!
 //! An acceptor that takes no handshake on a connection sends [`turn_away`] instead of a Challenge.
 //!
-//! A node that forwards the commands of its clients opens a forwarding *link* instead. A *session*
-//! serves the same purpose for one client (see `compat` in the crate `peer`). A node that is too
-//! busy for heartbeats opens a connection for keepalives. One that cannot reach a member asks a
-//! third one for a *tunnel*.
+//! A node that forwards the commands of its clients opens a forwarding *link* instead. A node that
+//! is too busy for heartbeats opens a connection for keepalives. One that cannot reach a member
+//! asks a third one for a *tunnel*.
 //!
 //! | sender | frame | content |
 //! |---|---|---|
-//! | dialler | Link, Session or Busy | the dialler's node id, authenticated |
+//! | dialler | Link or Busy | the dialler's node id, authenticated |
 //! | or dialler | Tunnel | the ids of the dialler, its boot and the target, authenticated |
 //! | acceptor | Admitted | nothing, authenticated. What the dialler has asked for follows |
 //!
@@ -45,7 +44,7 @@ pub const HANDSHAKE_LIMIT_BYTES: usize = 64 << 10;
 /// Random bytes that each side draws for each connection.
 pub type Nonce = [u8; 32];
 
-/// Version of the protocol between peers.
+/// Version of the handshake, which all releases share. The notice has the protocol version.
 const VERSION: u32 = 2;
 /// Length of an HMAC-SHA-256.
 const PROOF_BYTES: usize = 32;
@@ -59,7 +58,6 @@ mod kind {
     pub(crate) const PROOF: u8 = 0xF2;
     pub(crate) const WELCOME: u8 = 0xF3;
     pub(crate) const REFUSAL: u8 = 0xF4;
-    pub(crate) const SESSION: u8 = 0xF5;
     pub(crate) const ADMITTED: u8 = 0xF6;
     pub(crate) const LINK: u8 = 0xF7;
     pub(crate) const BUSY: u8 = 0xF8;
@@ -103,9 +101,6 @@ impl DialPurpose for Greeting {
 pub struct Forwarder {
     /// The dialler's node id.
     pub node: NodeId,
-    /// Whether the connection is a link for all clients of a thread, or a session for one.
-    #[serde(skip)]
-    pub is_link: bool,
     /// Whether the connection has reached its acceptor through a tunnel.
     #[serde(skip)]
     pub is_tunnelled: bool,
@@ -113,7 +108,7 @@ pub struct Forwarder {
 
 impl DialPurpose for Forwarder {
     fn kind(&self) -> u8 {
-        if self.is_link { kind::LINK } else { kind::SESSION }
+        kind::LINK
     }
 }
 
@@ -263,7 +258,7 @@ impl HandshakeServer {
 impl Greeted {
     /// Whether the dialler wants to forward commands.
     pub fn is_forwarder(frame: &PeerFrame) -> bool {
-        matches!(frame.kind, kind::LINK | kind::SESSION)
+        frame.kind == kind::LINK
     }
 
     /// Verifies the proof of a dialler that forwards commands, and returns it with the reply.
@@ -272,9 +267,8 @@ impl Greeted {
     /// The proof is invalid. The caller sends the reply, if there is one, closes the connection and
     /// logs the error.
     pub fn forwarder(self, frame: &PeerFrame) -> Result<(Forwarder, EncodedFrame), Rejected> {
-        let is_link = frame.kind == kind::LINK;
-        let node = self.verify(if is_link { kind::LINK } else { kind::SESSION }, frame)?;
-        Ok((Forwarder { node, is_link, is_tunnelled: false }, self.0.prove(kind::ADMITTED, &())))
+        let node = self.verify(kind::LINK, frame)?;
+        Ok((Forwarder { node, is_tunnelled: false }, self.0.prove(kind::ADMITTED, &())))
     }
 
     /// Whether the dialler wants to send keepalives.

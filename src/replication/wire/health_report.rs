@@ -18,7 +18,7 @@ pub struct HealthReport {
     pub clients: u64,
     /// The worst problem that the other nodes cannot see themselves, if there is one.
     pub problem: Option<WorstProblem>,
-    /// Further statistics, which follow the other fields in a packet. It may end before them.
+    /// Further statistics, which follow the other fields in a packet.
     #[serde(skip)]
     pub details: Option<NodeStatistics>,
     /// The settings that nodes compare, which follow the details.
@@ -148,10 +148,8 @@ impl PacketBody<'_> for Box<HealthReport> {
 
     fn read_from(mut fields: Fields<'_>) -> Option<Box<HealthReport>> {
         let mut report: Box<HealthReport> = fields.take()?;
-        report.details = fields.take().unwrap_or_default();
-        report.settings = fields.take().unwrap_or_default();
-        report.is_recorder = fields.take().unwrap_or_default();
-        (report.data_age_ms, report.catch_up) = fields.take().unwrap_or_default();
+        (report.details, report.settings, report.is_recorder) = fields.take()?;
+        (report.data_age_ms, report.catch_up) = fields.take()?;
         (report.regions, report.relays) = fields.take().unwrap_or_default();
         Some(report)
     }

@@ -1,7 +1,7 @@
 //! Sends the histories of a report's version vectors once on a connection, not with every report.
 
 use super::frame::EncodedFrame;
-use super::message::{ControlMessage, TrailingField, VersionReport};
+use super::message::{ControlMessage, VersionReport};
 use super::vector::{self, VersionVector};
 use serde::{Deserialize, Serialize};
 
@@ -33,18 +33,18 @@ impl ReportFrames {
     }
 
     /// Returns the frame for a connection. `sent` identifies the histories that were last sent on
-    /// it, and is `None` if the peer needs whole vectors.
-    pub(crate) fn next_for(&mut self, sent: Option<&mut u128>) -> EncodedFrame {
-        let sent = sent.filter(|_| self.digest != 0);
-        let is_known = sent.map(|sent| std::mem::replace(sent, self.digest) == self.digest);
+    /// it.
+    pub(crate) fn next_for(&mut self, sent: &mut u128) -> EncodedFrame {
+        let is_known =
+            (self.digest != 0).then(|| std::mem::replace(sent, self.digest) == self.digest);
         let encode = || {
             let mut report = self.report.clone();
             if let Some(is_known) = is_known {
                 let histories = report.vectors().map(VersionVector::take_history);
-                report.omitted = TrailingField(match is_known {
+                report.omitted = match is_known {
                     true => OmittedHistories::Same,
                     false => OmittedHistories::New(Box::new(histories)),
-                });
+                };
             }
             ControlMessage::VersionReport(Box::new(report)).to_frame()
         };
@@ -60,7 +60,7 @@ impl VersionReport {
     /// Completes a report that has arrived. `known` are the histories of its connection, which
     /// share their memory with equal ones among this node's `own` vectors.
     pub(crate) fn complete(&mut self, known: &mut Histories, own: [&VersionVector; 2]) {
-        match std::mem::take(&mut self.omitted.0) {
+        match std::mem::take(&mut self.omitted) {
             OmittedHistories::None => return,
             OmittedHistories::New(histories) => *known = *histories,
             OmittedHistories::Same => {}

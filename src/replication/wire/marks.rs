@@ -43,8 +43,7 @@ pub(crate) struct Marked {
     pub(crate) state: Key,
     /// How many nodes have forwarded the state since it was written or pulled.
     pub(crate) hops: u8,
-    /// False if this node had all of the state before. A write to the key then forwards nothing
-    /// of this frame.
+    /// False once a batch of this node has named the frame of this state as needed.
     pub(crate) is_new: bool,
 }
 

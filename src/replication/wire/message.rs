@@ -24,10 +24,9 @@ pub const KIND_POSTS: u8 = 4;
 /// Frame kind: envelopes of the consensus protocol for linearizable keys (`paxos::router`), which
 /// the engine does not see.
 pub const KIND_ENVELOPES: u8 = 5;
-/// Frame kind: [`EmptyBatches`]. Only nodes with `Capability::QuietGroups` are sent one.
+/// Frame kind: [`EmptyBatches`].
 pub const KIND_EMPTY_BATCHES: u8 = 6;
-/// Frame kind: several small frames (`bundles`), which the reader takes apart. Only nodes with
-/// `Capability::Bundles` are sent one.
+/// Frame kind: several small frames (`bundles`), which the reader takes apart.
 pub const KIND_BUNDLE: u8 = 7;
 
 /// A control message.
@@ -67,9 +66,10 @@ pub struct Ack {
     pub echo_age_ms: u64,
     /// The batch up to which the sender durably has all of the receiver's batch log. It is 0 unless
     /// the receiver is in another group, and so gets few version reports.
-    pub durable: TrailingField<u64>,
+    pub durable: u64,
     /// The sender's own last batch, which may not have been sent yet.
-    pub written: TrailingField<Option<u64>>,
+    #[serde(with = "always_some")]
+    pub written: u64,
 }
 
 /// A range of batches that have nothing for the receiver's group.
@@ -123,32 +123,33 @@ pub struct VersionReport {
     /// The peers that have a connection to the sender, each with the random mark of its boot.
     pub(crate) met: Vec<(NodeId, u64)>,
     /// The members that have no connection to the sender.
-    pub(crate) parted: TrailingField<Vec<Parted>>,
+    pub(crate) parted: Vec<Parted>,
     /// The sender's progress in the current step of the move protocol, under the same view.
-    pub move_progress: TrailingField<MoveProgress>,
+    pub move_progress: MoveProgress,
     /// When the sender's group started without any data; `None` if the group may have earlier data.
-    pub(crate) empty_start: TrailingField<Option<EmptyStart>>,
+    pub(crate) empty_start: Option<EmptyStart>,
     /// Whether the sender needs no further report until it differs in more than its times.
-    pub(crate) is_at_rest: TrailingField<bool>,
+    pub(crate) is_at_rest: bool,
     /// The sender has drained all that it wrote before its clock showed this Unix time. It is 0
     /// while writes from before its removal wait, and then the report confirms no deletion.
-    pub(crate) passed_ms: TrailingField<Option<UnixMs>>,
+    #[serde(with = "always_some")]
+    pub(crate) passed_ms: UnixMs,
     /// Whether the sender is loading, and may have yet to find the nodes that have the data.
-    pub(crate) is_searching: TrailingField<bool>,
+    pub(crate) is_searching: bool,
     /// Whether the sender has started in a hand-over, and has yet to fetch its keys.
-    pub(crate) is_copying: TrailingField<bool>,
-    pub(crate) side: TrailingField<Option<Box<SideReport>>>,
+    pub(crate) is_copying: bool,
+    pub(crate) side: Option<Box<SideReport>>,
     /// How many fences of the sender have ended in its current boot.
-    pub(crate) ended_fences: TrailingField<u64>,
-    /// `None` from earlier releases, which also need whole vectors.
-    pub(crate) departures: TrailingField<Option<Box<DepartureReport>>>,
-    pub(crate) omitted: TrailingField<OmittedHistories>,
+    pub(crate) ended_fences: u64,
+    #[serde(with = "always_some")]
+    pub(crate) departures: Box<DepartureReport>,
+    pub(crate) omitted: OmittedHistories,
 }
 
 impl VersionReport {
     /// The id of the sender's fence. While it has one, `stable` covers only young incarnations.
     pub(crate) fn fence(&self) -> Option<u64> {
-        self.side.0.as_ref()?.fence
+        self.side.as_ref()?.fence
     }
 }
 
@@ -216,8 +217,27 @@ pub struct Parted {
     pub(crate) connection_number: u64,
 }
 
-/// A field at the end of a message, which has its default if the sender does not know it. Readers
-/// ignore what follows the fields that they know.
+/// Encodes a mandatory field as `Some`, because 0.5.0 reads an `Option` in its place.
+mod always_some {
+    use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
+
+    pub(super) fn serialize<T: Serialize, S: Serializer>(it: &T, to: S) -> Result<S::Ok, S::Error> {
+        to.serialize_some(it)
+    }
+
+    pub(super) fn deserialize<'de, T: Deserialize<'de>, D: Deserializer<'de>>(
+        from: D,
+    ) -> Result<T, D::Error> {
+        Option::deserialize(from)?.ok_or_else(|| D::Error::custom("a mandatory field is missing"))
+    }
+}
+
+/// The content of a variant that only reserves its number, so that later variants keep theirs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Reserved {}
+
+/// A field at the end of a message or record, which has its default if the writer does not know
+/// it. Readers ignore what follows the fields that they know.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct TrailingField<T>(pub T);
 
@@ -238,24 +258,27 @@ pub struct SyncRequest {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SyncQuestion {
     /// Begins a round: asks for digests of all databases. `holds` is what the asking node holds.
-    Roots { holds: VersionVector },
-    /// Asks for digests of all key slots of a database.
-    Slots { db: u16 },
-    /// Asks for fingerprints of the keys in these slots, from a position in the answering node's
-    /// order (0 is the start).
-    Keys { db: u16, slots: Vec<u16>, from: u64 },
-    /// Asks for states of keys on the last page of fingerprints, by their positions on it.
-    States { positions: Vec<u32> },
-    /// Asks for the tombstones that the asking node has not confirmed, from a position on.
-    Tombstones { from: u32 },
+    Roots {
+        holds: VersionVector,
+    },
+    Reserved1(Reserved),
+    Reserved2(Reserved),
+    Reserved3(Reserved),
+    Reserved4(Reserved),
     /// Asks for the states of these keys, outside of any round.
-    Named { keys: Vec<(u16, Vec<u8>)> },
-    /// A question of a transfer, which takes the place of `Slots`, `Keys`, `States` and
-    /// `Tombstones`. Its reply repeats the `turn`.
-    Transfer { turn: u32, what: TransferQuestion },
+    Named {
+        keys: Vec<(u16, Vec<u8>)>,
+    },
+    /// A question of a transfer. Its reply repeats the `turn`.
+    Transfer {
+        turn: u32,
+        what: TransferQuestion,
+    },
     /// Asks, outside of any round, for what third nodes have written by multi-key commands beyond
     /// the batches whose commands the asking node `has`.
-    Commands { has: VersionVector },
+    Commands {
+        has: VersionVector,
+    },
 }
 
 /// An answer to a [`SyncRequest`]. States are sent in frames of [`KIND_STATES`] instead.
@@ -274,15 +297,8 @@ pub enum SyncReply {
         roots: Vec<(u16, u64)>,
         holds: VersionVector,
     },
-    /// Digests of the slots that have any key.
-    Slots {
-        slots: Vec<(u16, u64)>,
-    },
-    /// A page of fingerprints, and the position of the next page; `None` after the last one.
-    Keys {
-        fingerprints: Vec<u64>,
-        next: Option<u64>,
-    },
+    Reserved1(Reserved),
+    Reserved2(Reserved),
     Transfer {
         turn: u32,
         what: TransferReply,

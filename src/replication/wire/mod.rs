@@ -22,6 +22,7 @@ mod packet_body;
 mod payload;
 mod place;
 mod post;
+mod protocol_version;
 mod quorum_message;
 mod recorder_message;
 mod shared_settings;
@@ -55,6 +56,7 @@ pub use packet::Packet;
 pub use payload::{Payload, PayloadError, PayloadOrigin};
 pub use place::Place;
 pub use post::Post;
+pub(crate) use protocol_version::ProtocolVersion;
 pub use quorum_message::QuorumMessage;
 pub(crate) use quorum_message::{Probe, ReleasedBatches, Vote, VoterRecord};
 pub(crate) use recorder_message::{

@@ -2,19 +2,22 @@
 //! know, because cluster clients ask any node for the addresses of all.
 //!
 //! A node sends its peers a notice whenever either fact changes, and as the first frame on each new
-//! connection. The notice also has the capabilities of the node, and its region.
+//! connection. The notice also has the protocol version of the node, and its region.
 
 use super::candidacy::Candidacy;
 use super::greeting::ClientAddress;
 use super::packet_body::{Fields, PacketBody, append};
 use super::place::Place;
-use crate::capabilities::{Capabilities, Capability};
-use crate::compat;
-use headcount_crdt::Kind;
+use super::protocol_version::ProtocolVersion;
 use serde::{Deserialize, Serialize};
 
-/// The byte between the flags and the candidacy. No flag has this value.
-const END_OF_FLAGS: u8 = 2;
+/// The number of data types, which 0.5.0 expects before the protocol version.
+const DATA_TYPES: u8 = 7;
+/// The protocol version is written as so many of this byte. 0.5.0 takes each for the flag of one
+/// part of the protocol, and would avoid the parts without a flag.
+const VERSION_STEP: u8 = 1;
+/// The byte between the protocol version and the candidacy.
+const END_OF_VERSION: u8 = 2;
 
 /// Whether a node serves clients.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,12 +32,13 @@ pub enum Service {
     Ending,
 }
 
-/// Whether and where a node serves clients, and what it can do.
+/// Whether and where a node serves clients, and its protocol version.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Notice {
     pub(crate) service: Service,
     pub(crate) clients: ClientAddress,
-    pub(crate) capabilities: Capabilities,
+    pub(crate) version: ProtocolVersion,
+    /// `None` until this node has first chosen a primary. Its peers then get the default.
     pub(crate) candidacy: Option<Candidacy>,
     /// This and the next field follow the candidacy, unless the node has no labels.
     pub(crate) place: Place,
@@ -45,11 +49,10 @@ pub struct Notice {
 impl Default for Notice {
     /// Returns the notice with which this node starts.
     fn default() -> Notice {
-        let capabilities = announced(Kind::ALL.len() as u8, || true);
         Notice {
             service: Service::Loading,
             clients: ClientAddress::default(),
-            capabilities,
+            version: ProtocolVersion::CURRENT,
             candidacy: None,
             place: Place::default(),
             fetches_from_afar: false,
@@ -57,34 +60,29 @@ impl Default for Notice {
     }
 }
 
-/// Returns the capabilities of a node whose notice has this number of data types, and these flags.
-fn announced(types: u8, mut next_flag: impl FnMut() -> bool) -> Capabilities {
-    let add = |known: Capabilities, flag: &Capability| known.with(*flag, next_flag());
-    compat::with_implied(Capability::FLAGS.iter().fold(Capabilities::of_types(types), add))
-}
-
 impl PacketBody<'_> for Notice {
     fn append_to(&self, packet: Vec<u8>) -> Vec<u8> {
-        let Notice { service, clients, capabilities, candidacy, place, fetches_from_afar } = self;
-        let mut packet =
-            append(packet, &(service, clients, clients.tls_port, capabilities.types()));
-        packet.extend(Capability::FLAGS.iter().map(|flag| u8::from(capabilities.contains(*flag))));
-        match candidacy {
-            None => packet,
-            Some(it) if *place == Place::default() => append(packet, &(END_OF_FLAGS, it)),
-            Some(it) => append(packet, &(END_OF_FLAGS, it, place, fetches_from_afar)),
+        let Notice { service, clients, version, candidacy, place, fetches_from_afar } = self;
+        let mut packet = append(packet, &(service, clients, clients.tls_port, DATA_TYPES));
+        packet.extend(std::iter::repeat_n(VERSION_STEP, version.0.into()));
+        let packet = append(packet, &(END_OF_VERSION, candidacy.unwrap_or_default()));
+        if *place == Place::default() {
+            packet
+        } else {
+            append(packet, &(place, fetches_from_afar))
         }
     }
 
+    /// The notices of releases before 0.5.0 count as damaged.
     fn read_from(mut fields: Fields<'_>) -> Option<Notice> {
-        let (service, clients) = fields.take()?;
-        let clients = ClientAddress { tls_port: fields.take().unwrap_or(0), ..clients };
-        let types = fields.take().unwrap_or(compat::UNANNOUNCED_TYPES);
-        let rest = fields.0.splitn(2, |byte| *byte == END_OF_FLAGS).nth(1);
-        let mut rest = Fields(rest.unwrap_or_default());
-        let candidacy = rest.take();
+        let (service, clients, tls_port, _types): (_, _, _, u8) = fields.take()?;
+        let clients = ClientAddress { tls_port, ..clients };
+        let steps = fields.0.iter().take_while(|byte| **byte == VERSION_STEP).count();
+        let version = ProtocolVersion(steps.try_into().ok()?);
+        let mut rest = Fields(fields.0[steps..].strip_prefix(&[END_OF_VERSION])?);
+        let candidacy = Some(rest.take()?);
         let (place, fetches_from_afar) = rest.take().unwrap_or_default();
-        let capabilities = announced(types, || fields.take().unwrap_or(false));
-        Some(Notice { service, clients, capabilities, candidacy, place, fetches_from_afar })
+        let notice = Notice { service, clients, version, candidacy, place, fetches_from_afar };
+        (version >= ProtocolVersion::OLDEST).then_some(notice)
     }
 }

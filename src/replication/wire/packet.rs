@@ -61,7 +61,7 @@ macro_rules! packets {
 }
 
 packets! { 'p;
-    /// Whether and where the sender serves clients, and its capabilities.
+    /// Whether and where the sender serves clients, and its protocol version.
     Notice(Notice) = [0xff; 5],
     /// Which keys of the next batch or answer were written atomically.
     Marks(Marks) = [0xfe; 5],

@@ -1,13 +1,11 @@
 //! The settings that all nodes should have in common, as health reports carry them.
 
-use super::message::TrailingField;
 use hmac::{Hmac, KeyInit, Mac};
 use serde::{Deserialize, Serialize};
 use sha2::Sha256;
 use std::collections::BTreeMap;
 
-/// The settings of a node that its peers compare with their own. The default stands for a node
-/// that does not report them.
+/// The settings of a node that its peers compare with their own.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SharedSettings {
     pub primary_prefixes: Vec<Vec<u8>>,
@@ -15,7 +13,7 @@ pub struct SharedSettings {
     /// `None` if the users are not known.
     pub users: Option<UserDigests>,
     /// The directives of events and history that do not have their defaults, by name.
-    pub recording: TrailingField<BTreeMap<String, String>>,
+    pub recording: BTreeMap<String, String>,
 }
 
 /// The users of a node.

@@ -1,5 +1,4 @@
-//! The questions and replies of a transfer (`anti_entropy::transfer`). Only nodes with
-//! `Capability::Transfers` are sent any.
+//! The questions and replies of a transfer (`anti_entropy::transfer`).
 
 use headcount_base::{Name, Replica, Stamp, Tag};
 use headcount_crdt::Kind;

@@ -31,13 +31,9 @@ const ALONE_MAX_BYTES: usize = 512;
 const FLUSH_REPEATS_MAX: usize = 2;
 
 /// Errors of a target that has done nothing, and that make some libraries send a whole pipeline
-/// again. Targets send them while they load their data, or if they run 4b6f60f8.
-const RETRIED: [KnownError; 4] = [
-    KnownError::LoadingFromPeers,
-    KnownError::LoadingFromDisk,
-    KnownError::GroupDown,
-    KnownError::KeysMoving,
-];
+/// again. Targets send them while they load their data.
+const RETRIED: [KnownError; 3] =
+    [KnownError::LoadingFromPeers, KnownError::LoadingFromDisk, KnownError::GroupDown];
 
 /// A round that has been sent.
 struct Flight {

@@ -11,8 +11,8 @@ use std::io;
 /// Bytes of replies that the target may send for a round before it needs credit.
 pub(crate) const WINDOW_BYTES: usize = 256 << 10;
 
-/// The bit in the first byte of a target's [`kind::READY`] by which it accepts [`kind::TICKET`] and
-/// [`kind::VERDICTS`].
+/// The payload of a target's [`kind::READY`]. Without it, 0.5.0 would send neither
+/// [`kind::TICKET`] nor [`kind::VERDICTS`].
 pub(crate) const KEEPS_POPS: u8 = 1;
 
 const HEADER_BYTES: usize = 17;

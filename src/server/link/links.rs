@@ -1,6 +1,5 @@
 //! The links of one serving thread: which node is the target for a group, and connecting to it.
 
-use super::compat;
 use super::origin::ForwardingLink;
 use super::pipe::Duplex;
 use super::target::{Executor, LinkTarget};
@@ -115,10 +114,7 @@ impl Links {
             }
             match search.attempt_failed(state, self.now_ms()) {
                 SearchStep::TryAgain { pause_ms } => sleep(Duration::from_millis(pause_ms)).await,
-                SearchStep::GroupDown => {
-                    return Err(cluster.directory.read(|all| refusal(all, name)));
-                }
-                SearchStep::TimedOut => return Err(unreachable(name)),
+                SearchStep::GroupDown | SearchStep::TimedOut => return Err(unreachable(name)),
             }
         }
     }
@@ -279,11 +275,7 @@ fn broken_way() -> io::Error {
 
 async fn run_remote(link: &ForwardingLink, node: &Arc<Node>, target: &Listing) -> io::Error {
     match open_link(node, &target.address, target.tunnel.as_ref()).await {
-        Ok(Some(stream)) => link.run(stream).await,
-        Ok(None) => {
-            let executor = compat::executor(node.clone(), target.address.clone());
-            run_in_thread(link, &LinkTarget::new(node.clone(), None, executor)).await
-        }
+        Ok(stream) => link.run(stream).await,
         Err(error) => error,
     }
 }
@@ -331,15 +323,6 @@ fn choose_primary(cluster: &Cluster) -> TargetChoice {
     let Some(node) = cluster.primary.followed() else { return TargetChoice::ThisNode };
     let listing = cluster.directory.read(|listings| listings.online(node).cloned().map(Box::new));
     listing.map_or(TargetChoice::None(TargetState::Unusable), TargetChoice::Target)
-}
-
-/// Returns the reason why a group has no target.
-fn refusal(listings: &Listings, group: &str) -> String {
-    let is_online = |member: &&Listing| matches!(member.presence, Presence::Online { .. });
-    match listings.of_group(group).find(is_online) {
-        None => unreachable(group),
-        Some(listing) => compat::lacks_forwarding(listing.node, group),
-    }
 }
 
 fn unreachable(group: &str) -> String {

@@ -12,9 +12,7 @@
 //! | `links` | a thread's links: chooses the target for a group, and connects to it |
 //! | `origin`, `target` | the two ends of a link and of its channels |
 //! | `pops` | returns popped elements whose replies have not arrived |
-//! | `compat` | acts as a target that accepts no links |
 
-mod compat;
 mod frame;
 mod links;
 mod origin;

@@ -1,8 +1,7 @@
 //! The end of a link at which clients send their requests.
 
 use super::frame::{
-    ChannelTracking, Digests, ForwardingContext, KEEPS_POPS, LinkFrame, Permissions, WINDOW_BYTES,
-    kind,
+    ChannelTracking, Digests, ForwardingContext, LinkFrame, Permissions, WINDOW_BYTES, kind,
 };
 use super::pipe::{Duplex, Pipe};
 use hashbrown::HashMap;
@@ -39,8 +38,6 @@ pub(crate) struct ForwardingLink {
     /// Whether the target has said that it serves the link. A node that is stopping may complete
     /// the handshake and then close it, which would leave the effect of a round in doubt.
     is_connected: Cell<bool>,
-    /// Whether the target has announced [`KEEPS_POPS`].
-    keeps_pops: Cell<bool>,
     /// The numbers of the last frames with verdicts that were sent, and that were echoed.
     verdicts_sent: Cell<u64>,
     verdicts_echoed: Cell<u64>,
@@ -106,9 +103,10 @@ impl ForwardingLink {
         }
     }
 
-    /// Sends verdicts, and returns whether the target has them or has no use for them.
+    /// Sends verdicts, and returns whether the target has them. A link that is still connecting
+    /// has carried no pop, and sends nothing.
     pub(super) async fn send_verdicts(&self, verdicts: &[Verdict]) -> bool {
-        if !self.keeps_pops.get() {
+        if !self.is_connected.get() {
             return true;
         }
         let number = self.verdicts_sent.get() + 1;
@@ -128,7 +126,6 @@ impl ForwardingLink {
 
     fn receive(&self, frame: &LinkFrame<'_>) -> io::Result<()> {
         if frame.kind == kind::READY {
-            self.keeps_pops.set(frame.payload.first().is_some_and(|bits| bits & KEEPS_POPS != 0));
             self.is_connected.set(true);
             self.changed.notify_waiters();
             return Ok(());
@@ -228,11 +225,9 @@ impl Channel {
         }
     }
 
-    /// Sends the ticket of the next round's blocking pop, if the target accepts tickets.
+    /// Sends the ticket of the next round's blocking pop.
     pub(crate) fn send_ticket(&self, ticket: u64) {
-        if self.link.keeps_pops.get() {
-            self.link.pipe.send(kind::TICKET, self.id, &ticket, &[]);
-        }
+        self.link.pipe.send(kind::TICKET, self.id, &ticket, &[]);
     }
 
     pub(crate) fn send_script(&self, script: &Script) {

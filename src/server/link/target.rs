@@ -276,22 +276,6 @@ impl ServedChannel {
         self.state.is_cancelled.get()
     }
 
-    /// Whether the round has requests that were not read yet.
-    pub(super) fn has_input(&self) -> bool {
-        !self.state.input.borrow().is_empty()
-    }
-
-    /// Waits until the round's last request is cancelled, or the client's user is no longer this
-    /// one.
-    pub(super) async fn interrupted(&self, account: &Arc<Account>) {
-        poll_fn(|context| {
-            self.state.waker.set(Some(context.waker().clone()));
-            let goes_on = !self.is_cancelled() && self.state.client.is_of(account);
-            if goes_on { Poll::Pending } else { Poll::Ready(()) }
-        })
-        .await;
-    }
-
     /// Tells the origin that the round's last request has to block on another node, as `request`.
     pub(crate) fn resume(&self, request: &[u8]) {
         self.pipe.send(kind::RESUME, self.id, &(), request);

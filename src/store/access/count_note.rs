@@ -1,12 +1,12 @@
 //! Records which increments ONCE has applied under a token, so that duplicates can be cancelled.
 //!
 //! A *note* says where an increment is in its counter cell and, if the key has a history, in its
-//! buckets. It is a part of the token's record in a page. While a released node is a member, it is
+//! buckets. It is a part of the token's record in a page. If the reply is large, it is
 //! a field of the token's hash instead, named `0, node id, epoch, user`. Either way both notes
 //! survive a merge if two nodes have run the command.
 
-use super::compat::{self, CANCELLED_BY_WRITER};
-use super::history_writes::{sum_fields, whole_score};
+use super::buckets::{Bucket, lone_minute_field};
+use super::history_writes::whole_score;
 use super::members::Missing;
 use super::once_tokens;
 use super::token_pages::ScopeTokens;
@@ -20,10 +20,14 @@ use headcount_base::codec::{Malformed, Reader, put_bytes, put_varint, put_varint
 use headcount_base::decimal::Decimal;
 use headcount_base::derived_key::Derived;
 use headcount_base::{Name, Replica, Stamp, Tag};
+use headcount_config::Zone;
 use headcount_crdt::{Counting, Field, Key, LocalContribution, LocalFloat, MemberDeadline, Score};
 use smallvec::SmallVec;
 use xxhash_rust::xxh3::xxh3_64;
 
+/// The format of the notes that 4b6f60f8 has stored, whose field names have no epoch. Only the
+/// writer of such a note cancels its increment.
+const CANCELLED_BY_WRITER: u8 = 1;
 /// The format of the notes that this release writes.
 const CANCELLED_BY_ALL: u8 = 2;
 
@@ -63,7 +67,8 @@ impl Increment {
 }
 
 impl Count {
-    /// Reads what [`ScopeTokens::note_buckets`] has written about this increment.
+    /// Reads what [`ScopeTokens::note_buckets`] has written about this increment. Releases up to
+    /// 0.5.0 have also written the minute, and a counter cell each for its minute, hour and day.
     fn read_buckets(&self, reader: &mut Reader<'_>) -> Result<Vec<Count>, Malformed> {
         let first = reader.varint()?;
         let mut read_cell = || Ok((Stamp(reader.varint()?), reader.varint_128()?));
@@ -79,7 +84,11 @@ impl Count {
             Some(by) => Left(by),
             None => Right(Decimal::from_bytes(reader.bytes()?)),
         };
-        let fields = sum_fields(minute.saturating_mul(MINUTE_MS), first == 0);
+        let at_ms = minute.saturating_mul(MINUTE_MS);
+        let fields = match first {
+            0 => vec![lone_minute_field(at_ms)],
+            _ => Bucket::all_at(at_ms, &Zone::default()).iter().map(Bucket::field).collect(),
+        };
         let key = Name::from_slice(&Derived::History.name(&self.key));
         let counts = fields.iter().zip(cells).map(|(field, (opened, position))| {
             let amount = in_bucket(field, &by);
@@ -153,7 +162,7 @@ impl Note {
     /// What follows for the node `me` from a `later` note that repeats this one.
     pub(super) fn facts(&self, later: &Note, me: Replica) -> Vec<Fact> {
         let (run, later_run) = (&self.run, &later.run);
-        if compat::is_left_to_writer(self.format, run.tag.replica, me) {
+        if self.format == CANCELLED_BY_WRITER && run.tag.replica.node != me.node {
             return Vec::new();
         }
         // The counter decides which run remains, if it can have both. A history keeps the later
@@ -225,32 +234,24 @@ impl ScopeTokens<'_, '_> {
                 .is_some_and(has_room)
     }
 
-    /// Appends to a note where its increment is in the key's history, if it is there: the minute,
-    /// and a counter cell in each of three buckets. For a minute alone it appends 0, the counter
-    /// cell, and the bits in which the minute differs from that of the cell's stamp. A
-    /// fraction follows at the end.
+    /// Appends to a note where its increment is in the key's history, if it is there: 0, the counter
+    /// cell, and the bits in which the minute differs from that of the cell's stamp. A fraction
+    /// follows at the end.
     fn note_buckets(&mut self, key: KeyRef<'_>, by: &Either<i64, Decimal>, note: &mut Vec<u8>) {
         if !self.keys.keyspace.recording.has_history(key.name) {
             return;
         }
-        let (minute, is_alone) =
-            (self.keys.now_ms / MINUTE_MS, self.keys.keyspace.histories().writes_minutes_alone());
-        let fields = sum_fields(self.keys.now_ms, is_alone);
-        if matches!(by, Left(by) if !self.keys.history().write_last_increment(key, *by, &fields)) {
+        if matches!(by, Left(by) if !self.keys.history().write_last_increment(key, *by)) {
             return;
         }
-        let name = Derived::History.name(key.name);
-        put_varint(note, if is_alone { 0 } else { minute });
-        for field in fields {
-            let amount = in_bucket(&field, by);
-            let (opened, position) =
-                self.own_position(KeyRef::new(key.db, &name), &amount).unwrap_or_default();
-            put_varint(note, opened.0);
-            put_varint_128(note, position);
-            if is_alone {
-                put_varint(note, (opened.ms() / MINUTE_MS) ^ minute);
-            }
-        }
+        let (name, now_ms) = (Derived::History.name(key.name), self.keys.now_ms);
+        let amount = in_bucket(&lone_minute_field(now_ms), by);
+        let (opened, position) =
+            self.own_position(KeyRef::new(key.db, &name), &amount).unwrap_or_default();
+        put_varint(note, 0);
+        put_varint(note, opened.0);
+        put_varint_128(note, position);
+        put_varint(note, (opened.ms() / MINUTE_MS) ^ (now_ms / MINUTE_MS));
         if let Right(by) = by {
             put_bytes(note, &by.to_bytes());
         }

@@ -24,11 +24,9 @@ impl Keyspace {
         write: &Write,
         sink: &mut impl FnMut(&[u8], &Delta<'_>),
     ) {
-        if self.histories().writes_minutes_alone() {
-            let mut sums = std::mem::take(shard.sums.get_mut());
-            sums.retain(|pending| self.drain_sum(db, shard, pending, write, sink).is_none());
-            *shard.sums.get_mut() = sums;
-        }
+        let mut sums = std::mem::take(shard.sums.get_mut());
+        sums.retain(|pending| self.drain_sum(db, shard, pending, write, sink).is_none());
+        *shard.sums.get_mut() = sums;
     }
 
     /// Returns `None`, and changes nothing, if the sum has to be written like any other change.

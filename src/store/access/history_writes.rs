@@ -1,6 +1,6 @@
 //! Writes increments and peaks into the history of a key (docs/design/recording.md).
 
-use super::buckets::{Bucket, FieldName, GAUGE, lone_minute_field};
+use super::buckets::{Bucket, GAUGE, lone_minute_field};
 use super::hash::HashEdit;
 use super::members::{EditTarget, Missing};
 use crate::forms::{DIRTY, Entry, PARTLY_DIRTY, State};
@@ -11,25 +11,11 @@ use crate::table::{Keyspace, Level, MINUTE_MS, Shard, db_of};
 use headcount_base::decimal::Decimal;
 use headcount_base::derived_key::Derived;
 use headcount_base::is_planted;
-use headcount_config::Zone;
 use headcount_crdt::{Kind, MemberDeadline::Keep};
-use smallvec::{SmallVec, smallvec};
 use std::sync::atomic::Ordering::Relaxed;
 
 /// The estimated memory of a field.
 const FIELD_BYTES: usize = 50;
-
-/// The fields to which an increment is added.
-pub(super) type SumFields = SmallVec<[FieldName; 3]>;
-
-/// The fields to which an increment at a Unix time is added: its minute alone, or for members of
-/// earlier releases its minute, hour and day in UTC (H1).
-pub(super) fn sum_fields(at_ms: u64, is_alone: bool) -> SumFields {
-    match is_alone {
-        true => smallvec![lone_minute_field(at_ms)],
-        false => Bucket::all_at(at_ms, &Zone::default()).iter().map(Bucket::field).collect(),
-    }
-}
 
 /// The increment of a score, if it is recorded as an integer.
 pub(super) fn whole_score(by: f64) -> Option<i64> {
@@ -84,9 +70,7 @@ impl ScopeHistory<'_, '_> {
             highest: if has_fallen { &value - by } else { value },
             has_fallen,
         });
-        let fields =
-            sum_fields(self.keys.now_ms, self.keys.keyspace.histories().writes_minutes_alone());
-        self.add_to_buckets(key, self.keys.now_ms, &fields, level, |history, field| {
+        self.add_to_minute(key, self.keys.now_ms, level, |history, field| {
             let tag = history.write.tag;
             history.change(field, Keep, |sum| sum.add_decimal(tag, by));
         });
@@ -159,11 +143,9 @@ impl ScopeHistory<'_, '_> {
     /// Writes the pending sums of a shard that the scope holds exclusively.
     pub(crate) fn write_sums(&mut self, lock: u32) {
         let mut sums = std::mem::take(self.keys.shard_by_lock(lock).sums.get_mut());
-        let is_alone = self.keys.keyspace.histories().writes_minutes_alone();
         for pending in sums.as_slice().iter().filter(|it| it.sum != 0 || it.level.is_some()) {
             let key = KeyRef { db: db_of(lock), name: &pending.name, hash: pending.hash };
-            let fields = sum_fields(pending.at_ms, is_alone);
-            self.add_to_buckets(key, pending.at_ms, &fields, pending.level, |history, field| {
+            self.add_to_minute(key, pending.at_ms, pending.level, |history, field| {
                 history.add_to_sum(field, pending.sum);
             });
         }
@@ -172,31 +154,25 @@ impl ScopeHistory<'_, '_> {
     }
 
     /// Writes the increment that was just recorded by itself, after all earlier ones, so that the
-    /// counter cells of its `fields` end with it. Returns false if the history has no room for it.
-    pub(super) fn write_last_increment(
-        &mut self,
-        key: KeyRef<'_>,
-        by: i64,
-        fields: &[FieldName],
-    ) -> bool {
+    /// counter cell of its minute ends with it. Returns false if the history has no room for it.
+    pub(super) fn write_last_increment(&mut self, key: KeyRef<'_>, by: i64) -> bool {
         let now_ms = self.keys.now_ms;
         let own = self.keys.shard_mut(key).sums.get_mut().find(key, now_ms);
         let Some(own) = own.filter(|_| by != 0) else { return false };
         own.sum -= i128::from(by);
         let level = own.level.take();
         self.write_sums(self.keys.keyspace.lock_of(key));
-        self.add_to_buckets(key, self.keys.now_ms, fields, level, |history, field| {
+        self.add_to_minute(key, self.keys.now_ms, level, |history, field| {
             history.add_to_sum(field, by.into());
         })
     }
 
-    /// Calls `add` for the fields of a sum, and notes the `level` of a counter if that is a gauge
-    /// (H4). Returns false if the history has no room.
-    fn add_to_buckets(
+    /// Calls `add` for the field of a minute (H1), and notes the `level` of a counter if that is a
+    /// gauge (H4). Returns false if the history has no room.
+    fn add_to_minute(
         &mut self,
         key: KeyRef<'_>,
         at_ms: u64,
-        fields: &[FieldName],
         level: Option<Level<impl Into<Decimal>>>,
         add: impl Fn(&mut HashEdit<'_>, &[u8]),
     ) -> bool {
@@ -207,8 +183,9 @@ impl ScopeHistory<'_, '_> {
         let has_only_sums = |it: &Entry| !it.flags.has(DIRTY) || it.flags.has(PARTLY_DIRTY);
         let omits_others = shard.find(key.hash, key.name).is_some_and(Entry::can_omit_other_counts)
             && shard.find(stored.hash, stored.name).is_some_and(has_only_sums);
-        let is_gauge = self.edit_history(stored, at_ms, &fields[0], |history| {
-            fields.iter().for_each(|field| add(history, field));
+        let field = lone_minute_field(at_ms);
+        let is_gauge = self.edit_history(stored, at_ms, &field, |history| {
+            add(history, &field);
             let was_gauge = history.view().contains(GAUGE);
             if has_fallen && !was_gauge {
                 history.set(GAUGE, itoa::Buffer::new().format(at_ms / MINUTE_MS).as_bytes(), Keep);
@@ -282,15 +259,6 @@ pub struct Histories<'k> {
 }
 
 impl<'k> Histories<'k> {
-    /// Whether an increment is added to its minute alone. Members of earlier releases read only
-    /// three fields, but with a time zone they could not read the days anyway.
-    pub(super) fn writes_minutes_alone(self) -> bool {
-        let recording = &self.keyspace.recording;
-        recording.members_read_lone_minutes.load(Relaxed)
-            || !self.keyspace.has_peers()
-            || recording.rules().is_some_and(|rules| !rules.history_zone.is_utc())
-    }
-
     /// Writes the pending sums of a shard, without releasing it.
     pub(crate) fn write_sums_of(
         self,

@@ -9,7 +9,6 @@ mod archives;
 mod buckets;
 mod cells;
 mod claims;
-mod compat;
 mod count_note;
 mod data_type;
 mod databases;

@@ -1,7 +1,7 @@
 //! The keys in which ONCE keeps its tokens.
 //!
-//! Most tokens are in pages (`token_pages.rs`). A token has keys of its own if its reply is large,
-//! or while a released node is a member. It then has two kinds of records. The shared record is a
+//! Most tokens are in pages (`token_pages.rs`). A token has keys of its own if its reply is large.
+//! It then has two kinds of records. The shared record is a
 //! string under the token's name. A restricted user, who may not write all keys, also has a private
 //! record: a field with the user's name in the token's hash. A restricted user cannot block the
 //! token for others, because a command of an unrestricted user replaces the shared record. Others
@@ -9,8 +9,6 @@
 //!
 //! In a cluster, the token's hash also has notes of the increments that each replica has applied
 //! under the token (`count_note.rs`). No user name can collide with their field names.
-//!
-//! The shared record is written whenever it is free (see `compat`).
 
 use crate::key::{ARCHIVES, KeyRef, OF_USERS, REPEATS, TOKENS, TRIM_MARKS, may_have_tokens};
 use headcount_base::hash::{TOKEN_PAGES, hash_name};

@@ -47,9 +47,6 @@ pub enum DrainExtent {
     /// The dirty shards that the running script does not hold, so old writes may remain. Nothing is
     /// drained if the script has ended.
     BesideScript,
-    /// The shards in which multi-key commands have written. The caller blocks such commands, and
-    /// until it lets them run again, it can read no undrained write of theirs.
-    MultiKeyWrites,
 }
 
 /// This node's contribution to a key before a change.
@@ -97,7 +94,6 @@ impl Keyspace {
         match extent {
             DrainExtent::Whole => drain.all_shards(),
             DrainExtent::BesideScript => drain.shards_beside_script(),
-            DrainExtent::MultiKeyWrites => drain.multi_key_shards(),
         }
         self.deferred_frees.take(drain.garbage);
     }

@@ -23,18 +23,17 @@ impl Keyspace {
         }
     }
 
-    /// Whether the node has peers, and all of them read the stamps and offers of members'
-    /// deadlines.
+    /// Whether the node has peers, so that the deadlines of members need stamps and offers.
     #[inline(always)]
     pub fn stamps_deadlines(&self) -> bool {
         self.stamps_deadlines.load(Ordering::Relaxed)
     }
 
     /// Sets what [`Keyspace::stamps_deadlines`] returns.
-    pub fn set_stamps_deadlines(&self, all_read_them: bool) {
+    pub fn set_stamps_deadlines(&self, has_peers: bool) {
         // Every write reads this cache line, and every tick calls this function.
-        if self.stamps_deadlines() != all_read_them {
-            self.stamps_deadlines.store(all_read_them, Ordering::Relaxed);
+        if self.stamps_deadlines() != has_peers {
+            self.stamps_deadlines.store(has_peers, Ordering::Relaxed);
         }
     }
 

@@ -41,8 +41,6 @@ pub struct Recording {
     limit_bytes: AtomicU64,
     /// The longest time for which ONCE remembers a token.
     token_retention_ms: AtomicU64,
-    /// Whether all members of the cluster derive hours and days from minutes.
-    pub members_read_lone_minutes: AtomicBool,
     pub(crate) trim_marks: TrimMarks,
     events_bytes: CachePadded<AtomicU64>,
     history_bytes: CachePadded<AtomicU64>,

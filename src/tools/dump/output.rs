@@ -1,7 +1,7 @@
 //! Writes the sections of a backup, and counts what it has and lacks.
 
 use crate::backup::{BackupError, BackupKey, BackupScope, BackupWriter, Contents, Gap, Section};
-use crate::remote::{self, CommandRunner, RemoteError, ask, bulk_strings};
+use crate::remote::{self, CommandRunner, ask, bulk_strings};
 use headcount_client::Reply;
 use headcount_log::{FileHeader, LogIdentity};
 use headcount_node::clock::unix_ms;
@@ -64,8 +64,6 @@ impl<W: Write> BackupOutput<W> {
 fn gap_of(refusal: Vec<u8>) -> Result<Option<Gap>, BackupError> {
     let reason = match KnownError::of(&refusal) {
         Some(KnownError::NoLinearizableKeys) => return Ok(None),
-        Some(KnownError::UnknownCommand) => return Err(RemoteError::EarlierRelease.into()),
-        Some(KnownError::EarlierRelease) => String::from_utf8_lossy(&refusal).into_owned(),
         _ if ErrorCode::NoQuorum.matches(&refusal) => {
             "no majority of their voters has answered. Start those that are down".to_owned()
         }

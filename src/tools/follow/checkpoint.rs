@@ -86,7 +86,7 @@ pub(crate) fn watch(
 
 impl Checkpoint {
     /// Returns the value of the checkpoint's key. It begins with the replication offset, which is
-    /// all that 7d72417 reads.
+    /// all that 7d72417 has stored.
     pub(crate) fn encode(&self) -> Vec<u8> {
         let Checkpoint {
             source: ReplicationOffset { id, offset: at, db }, external_id, copy, ..

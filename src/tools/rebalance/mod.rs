@@ -56,6 +56,7 @@ struct ClusterSlots {
 /// requested continue.
 pub fn run(options: &RebalanceOptions) -> Result<(), RebalanceError> {
     let mut client = remote::connect(&options.login)?;
+    remote::check_release(&mut client)?;
     if !options.dry_run {
         await_moves(&mut client, &options.login)?;
     }
@@ -138,8 +139,7 @@ fn await_moves(client: &mut Client, login: &Login) -> Result<(), RebalanceError>
             return Ok(());
         }
         if progress.is_due() {
-            let moves = remote::overview(client)?.map(|overview| overview.moves);
-            progress.show(moving, &moves.unwrap_or_default());
+            progress.show(moving, &remote::overview(client)?.moves);
         }
         thread::sleep(POLL_INTERVAL);
     }

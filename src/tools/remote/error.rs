@@ -66,6 +66,13 @@ pub enum RemoteError {
          or upgrade the server"
     )]
     EarlierRelease,
+    #[error(
+        "The server runs a release before 0.5.0. Use the program of that release. To upgrade, take all nodes to 0.5.0 \
+         first, or stop all nodes and start them with this release"
+    )]
+    TooOld,
+    #[error("The server is not Headcount: it has no INFO health")]
+    NoHealth,
     #[error("The server says: {0}")]
     Refused(String),
     /// The connection broke. A server that closes a connection does not say why.

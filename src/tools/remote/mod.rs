@@ -17,7 +17,7 @@ pub use connect::ping;
 pub(crate) use connect::{connect, connect_for_info, connect_redis};
 pub use error::RemoteError;
 pub(crate) use headcount_node::health::text::grouped;
-pub(crate) use health::overview;
+pub(crate) use health::{check_release, overview};
 pub(crate) use moments::{MOMENT_PAUSE, MOMENT_TIMEOUT, read_moment, read_moments};
 pub(crate) use pipeline::{CommandBatch, Pipeline, ask_each, receive};
 pub(crate) use progress::{ProgressMeter, bar};

@@ -67,7 +67,7 @@ pub(super) enum Way {
     Overwritten = 1,
 }
 
-/// Sends BACKUP.RESTORED. A server of an earlier release keeps no marks.
+/// Sends BACKUP.RESTORED. A server of 0.5.0 keeps no marks.
 fn send(runner: &mut dyn CommandRunner, arguments: &[&[u8]]) -> Result<Reply, BackupError> {
     match ask(runner, &[&[&b"BACKUP.RESTORED"[..]], arguments].concat())? {
         Reply::Error(text) if KnownError::UnknownCommand.matches(&text) => Ok(Reply::Null),

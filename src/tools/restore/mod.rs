@@ -13,7 +13,6 @@ use std::time::{Duration, Instant};
 use crate::backup::BackupError;
 use crate::backup::{BackupInput, BackupKey, BackupReader, Gap, Section, describe_origin};
 use crate::cli::RestoreOptions;
-use crate::compat;
 use crate::remote::{
     self, CommandBatch, Pipeline, ProgressMeter, ask, is_lasting, longest_argument, receive,
 };
@@ -61,6 +60,7 @@ pub fn restore(options: &RestoreOptions) -> Result<(), BackupError> {
     let mut input = BackupInput::open(options.file.as_deref())?;
     input.verify()?;
     let mut client = remote::connect(&options.login)?;
+    remote::check_release(&mut client)?;
     let argument_bytes_max = longest_argument(&mut client)?;
     let groups = TargetGroups::look_up(&mut client, &options.groups)?;
     let mut reader = BackupReader::open(&input.name, io::BufReader::new(&input.file))?;
@@ -169,7 +169,6 @@ struct Entry {
 /// Returns why a server has refused an [`Entry`].
 fn explain(error: &[u8]) -> String {
     match KnownError::of(error) {
-        Some(KnownError::UnknownCommand) => compat::CANNOT_RESTORE_SECTION.to_owned(),
         Some(KnownError::PayloadAhead) => "they are dated after the server's clock".to_owned(),
         _ => String::from_utf8_lossy(error).into_owned(),
     }
@@ -413,7 +412,6 @@ impl Restore {
             Some(KnownError::PayloadAhead) => CLOCK_AHEAD,
             Some(KnownError::MergeNeedsTombstones) => CANNOT_MERGE,
             Some(KnownError::DeletionsUnknown) => MEMBER_AWAY,
-            Some(KnownError::Syntax) if self.is_lost => compat::CANNOT_RESTORE_LOST,
             _ => &text,
         };
         self.summary.refuse(name, reason);

@@ -8,7 +8,6 @@ mod style;
 mod table;
 
 use crate::cli::{Login, StatusOptions};
-use crate::compat;
 use crate::remote::{self, RemoteError};
 use headcount_client::Client;
 use headcount_node::health::{NodeOverview, NodeState, Overview, Verdict};
@@ -98,13 +97,15 @@ struct StatusConnection<'l> {
 }
 
 impl StatusConnection<'_> {
+    fn connect(&self) -> Result<Client, RemoteError> {
+        let mut client = remote::connect_for_info(self.login)?;
+        remote::check_release(&mut client)?;
+        Ok(client)
+    }
+
     fn ask(&mut self) -> Result<Overview, RemoteError> {
-        let mut client =
-            self.client.take().map_or_else(|| remote::connect_for_info(self.login), Ok)?;
-        let mut overview = match remote::overview(&mut client)? {
-            Some(overview) => overview,
-            None => compat::overview(&mut client, self.login)?,
-        };
+        let mut client = self.client.take().map_or_else(|| self.connect(), Ok)?;
+        let mut overview = remote::overview(&mut client)?;
         self.client = Some(client);
         // A server without peers announces no address.
         for node in overview.nodes.iter_mut().filter(|node| node.is_self) {
@@ -144,34 +145,22 @@ impl StatusConnection<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::compat::parse;
-
-    #[test]
-    fn what_an_earlier_release_does_not_tell_is_unknown() {
-        let info = "headcount_version:0.0.9\r\nused_memory:2097152\r\nmaxmemory:4194304\r\n\
-            instantaneous_ops_per_sec:1200\r\nheadcount_last_backup_time:0\r\nnode_id:00000001\r\n\
-            peer0:node=00000002,health=down,link=down,last_contact_ms=9000,lag_ms=7,group=b\r\n\
-            group:main\r\ngroup0:name=main,slots=16000\r\ngroup1:name=b,slots=384\r\n\
-            db0:keys=1000,expires=0\r\ndb3:keys=5,expires=0\r\n";
-        let overview = parse(info, "000000001 a:7001@8001 myself\n000000002 b:7002@8002 master\n");
-        assert!(!overview.is_well());
-        let screen = screen::draw(&overview, false, Style::default());
-        let expected = "\
-1 of 2 nodes up in 2 groups: at least 1,005 keys, at least 2 MB of memory and 1,200 operations/s
-
-NODE        ID        STATE         SLOTS   KEYS       MEMORY  OPS/S  LAG  VERSION  LAST BACKUP
-group main            single copy  16,000  1,005                                    ?
-  a:7001    00000001  up                   1,005  2 MB (50 %)  1,200    ?  0.0.9    none
-group b               down            384      ?                                    ?
-  b:7002    00000002  down 9 s                 ?            ?      ?    ?  ?        ?
-";
-        assert!(screen.starts_with("WARNING   The node that was asked runs an"), "{screen}");
-        assert!(screen.contains(expected), "{screen}");
-    }
+    use headcount_node::health::ClusterTotals;
 
     #[test]
     fn regions_and_tunnels_follow_the_nodes() {
-        let mut overview = json!(parse("node_id:00000001\r\n", ""));
+        let mut overview = json!(Overview {
+            problems: Default::default(),
+            time_ms: Default::default(),
+            totals: ClusterTotals::of(&[], &[]),
+            groups: Vec::new(),
+            nodes: Vec::new(),
+            moves: Vec::new(),
+            prefixes: Default::default(),
+            regions: Vec::new(),
+            region_links: Vec::new(),
+            tunnels: Vec::new(),
+        });
         overview["region_links"] = json!([
             { "from": "eu", "to": "us", "round_trip_ms": 80, "lag_ms": 130, "bytes_per_second": 1536 },
             { "from": "us", "to": "eu" },

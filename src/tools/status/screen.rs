@@ -136,7 +136,7 @@ fn nodes(overview: &Overview, uses_tls: bool, style: Style) -> String {
     if rows.iter().flatten().any(|cell| cell.text == UNKNOWN) {
         text += &style.paint(
             Tone::Soft,
-            "? is unknown: the node does not answer, or an earlier release does not report it",
+            "? is unknown: the node does not answer, or has not reported it yet",
         );
         text.push('\n');
     }

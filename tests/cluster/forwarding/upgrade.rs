@@ -1,7 +1,6 @@
-//! Forwarding between this build and a release with groups (see `crate::upgrade`). The first one,
-//! 4b6f60f8, has sessions instead of links.
+//! Forwarding between this build and the last release (see `crate::upgrade`).
 
-use super::{assert_error, await_blocked, call, last, pipeline, reply, send};
+use super::{await_blocked, call, last, pipeline, reply, send};
 use crate::groups::give;
 use crate::nodes::Cluster;
 use crate::support::eventually;
@@ -22,7 +21,7 @@ fn half_upgraded() -> Cluster {
     cluster
 }
 
-#[needs("release-with-groups")]
+#[needs("release")]
 #[test]
 fn old_and_new_nodes_forward_to_each_other() {
     let cluster = half_upgraded();
@@ -45,22 +44,7 @@ fn old_and_new_nodes_forward_to_each_other() {
     }
 }
 
-#[needs("release-with-sessions")]
-#[test]
-fn an_old_node_runs_nothing_that_it_cannot_check() {
-    let cluster = half_upgraded();
-    let near = &mut cluster.server(0).connect();
-    pipeline(near, &["SET {a}secret 1", "RPUSH {a}pub:l secret"]);
-    assert_eq!(last(near, &["ACL SETUSER ann on nopass +@all ~{a}pub:*", "AUTH ann x"]), "OK");
-    assert_eq!(call(near, "INCR {a}pub:n"), "(integer) 1");
-    assert_error(
-        &call(near, "EVAL \"return redis.call('GET', '{a}secret')\" 1 {a}pub:n"),
-        "NOPERM",
-    );
-    assert_error(&call(near, "SORT_RO {a}pub:l BY nosort GET {a}*"), "NOPERM");
-}
-
-#[needs("release-with-groups")]
+#[needs("release")]
 #[test]
 fn a_connection_outlasts_the_upgrade_of_another_group() {
     let mut cluster = half_upgraded();
@@ -73,8 +57,7 @@ fn a_connection_outlasts_the_upgrade_of_another_group() {
     assert_eq!(call(near, "INCR {a}n"), "(integer) 3");
 }
 
-/// 4b6f60f8 gets every batch and report, and the two nodes of this build spare each other most.
-#[needs("release-with-groups")]
+#[needs("release")]
 #[test]
 fn old_and_new_groups_confirm_each_others_deletions() {
     let mut cluster = half_upgraded();
@@ -98,28 +81,7 @@ fn old_and_new_groups_confirm_each_others_deletions() {
     }
 }
 
-#[needs("release-with-sessions")]
-#[test]
-fn events_wait_for_the_last_upgrade_in_their_group() {
-    let mut cluster = Cluster::planned(&[]);
-    (0..3).for_each(|node| run(&mut cluster, node, "main", node == 2));
-    let record = |cluster: &Cluster, node| {
-        call(&mut cluster.server(node).connect(), "CONFIG SET events-prefix k history-prefix k")
-    };
-    assert_eq!([record(&cluster, 0), record(&cluster, 1)], ["OK", "OK"]);
-    let client = &mut cluster.server(0).connect();
-    pipeline(client, &["SADD k ann", "ONCE t INCRBY k:views 7"]);
-    cluster.converge();
-    eventually("the wait is reported", || call(client, "INFO health").contains("Events wait"));
-    cluster.stop(2);
-    run(&mut cluster, 2, "main", false);
-    record(&cluster, 2);
-    let client = &mut cluster.server(2).connect();
-    eventually("ann has joined", || call(client, "XLEN hc:events:{k}") == "(integer) 1");
-    assert!(call(client, "TS.RANGE k:views - + AGGREGATION sum 60000").ends_with("2) 7"));
-}
-
-#[needs("release-with-primary")]
+#[needs("release")]
 #[test]
 fn blocking_pops_work_whether_the_primary_or_its_follower_is_old() {
     for old in [0, 1] {

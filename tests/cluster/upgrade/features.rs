@@ -1,7 +1,6 @@
 //! The feature behind each kind of packet works between old and new nodes, in both directions.
 
 use headcount_needs::needs;
-use redis::Value;
 
 use super::run;
 use crate::clients::{ask, tell, try_ask};
@@ -10,7 +9,7 @@ use crate::nodes::Cluster;
 use crate::overview::{await_overview, node_of};
 use crate::proxy::Way;
 use crate::recording::{await_last, roles};
-use crate::support::{eventually, free_port, patience};
+use crate::support::{eventually, patience};
 use crate::view::await_view;
 
 const OLD: bool = true;
@@ -71,34 +70,16 @@ fn status_shows_both_nodes_whichever_is_asked() {
     }
 }
 
-#[needs("release-before-groups")]
+#[needs("release")]
 #[test]
-fn streams_and_limits_wait_for_the_last_upgrade() {
-    let mut cluster = mixed(&[NEW, OLD], &[]);
-    // The old node's first version report precedes this write.
-    replicated(&cluster, 1, &["INCR views"]);
-    let (client, writes) = (&mut cluster.connect(0), ["XADD log * f v", "LIMIT calls 3 600"]);
-    for write in writes {
-        let error = try_ask::<Value>(client, write).expect_err("a refusal").to_string();
-        assert!(error.contains("node 00000002 runs a release without"), "{error}");
-    }
-    cluster.stop(1);
-    run(&mut cluster, 1, NEW, &[]);
-    replicated(&cluster, 1, &["INCR views"]);
-    replicated(&cluster, 0, &writes);
-    assert_eq!(ask::<u64>(&mut cluster.connect(1), "EXISTS log calls"), 2);
-}
-
-#[needs("release-with-groups")]
-#[test]
-fn notices_tell_that_streams_are_known() {
+fn streams_are_replicated() {
     let cluster = mixed(&[NEW, OLD], &[]);
     [0, 1, 0].into_iter().for_each(|node| replicated(&cluster, node, &["XADD log * f v"]));
     assert_eq!([0, 1].map(|node| ask::<u64>(&mut cluster.connect(node), "XLEN log")), [3, 3]);
 }
 
 /// Node 2 hears of the MSET of node 0 only through node 1, which writes to one of its keys.
-#[needs("release-with-groups")]
+#[needs("release")]
 #[test]
 fn marks_keep_a_command_whole_on_its_way_through_another_node() {
     for nodes in [[OLD, NEW, OLD], [NEW, OLD, NEW]] {
@@ -116,17 +97,7 @@ fn marks_keep_a_command_whole_on_its_way_through_another_node() {
     }
 }
 
-#[needs("release-with-groups")]
-#[test]
-fn the_statistics_of_an_old_node_are_shown() {
-    let mut cluster = mixed(&[NEW], &[]);
-    run(&mut cluster, 1, OLD, &["--http-port", &free_port().to_string(), "--maxmemory", "1gb"]);
-    await_overview(&cluster, 0, "the report arrives", |it| {
-        node_of(it, 1)["memory_max_bytes"] == 1 << 30
-    });
-}
-
-#[needs("release-with-primary")]
+#[needs("release")]
 #[test]
 fn old_and_new_nodes_read_the_sums_of_each_other() {
     let mut cluster = mixed(&[OLD, NEW], &["--history-prefix", "views"]);
@@ -144,7 +115,7 @@ fn old_and_new_nodes_read_the_sums_of_each_other() {
     }
 }
 
-#[needs("release-with-primary")]
+#[needs("release")]
 #[test]
 fn health_reports_tell_versions_and_settings() {
     let cluster = mixed(&[NEW, OLD], &[]);
@@ -159,7 +130,7 @@ fn health_reports_tell_versions_and_settings() {
 }
 
 /// The timeout is never reached, so each new primary needs the consent of the other nodes.
-#[needs("release-with-primary")]
+#[needs("release")]
 #[test]
 fn the_role_of_the_primary_passes_from_old_to_new_and_back() {
     let timeout_ms = (10 * patience()).as_millis().to_string();
@@ -173,7 +144,7 @@ fn the_role_of_the_primary_passes_from_old_to_new_and_back() {
     assert_eq!(ids, Vec::from_iter(1..=90));
 }
 
-#[needs("release-with-primary")]
+#[needs("release")]
 #[test]
 fn the_view_shares_subscribers_and_scripts() {
     let cluster = mixed(&[NEW, OLD], &["--single-server-view", "yes"]);
@@ -185,7 +156,7 @@ fn the_view_shares_subscribers_and_scripts() {
     }
 }
 
-#[needs("release-with-primary")]
+#[needs("release")]
 #[test]
 fn old_and_new_recorders_write_each_event_once() {
     for nodes in [[OLD, NEW, NEW], [NEW, OLD, OLD]] {
@@ -200,7 +171,7 @@ fn old_and_new_recorders_write_each_event_once() {
     }
 }
 
-#[needs("release-with-primary")]
+#[needs("release")]
 #[test]
 fn claims_reveal_a_job_that_both_nodes_have_given_out() {
     let cluster = mixed(&[NEW, OLD], &[]);
@@ -209,7 +180,7 @@ fn claims_reveal_a_job_that_both_nodes_have_given_out() {
     await_counts(&cluster, [1, 0, 0, 0]);
 }
 
-#[needs("release-with-primary")]
+#[needs("release")]
 #[test]
 fn a_retry_counts_once_between_releases_and_across_the_upgrade() {
     let folder = tempfile::tempdir().expect("a folder");

@@ -57,10 +57,7 @@ impl Describer {
             ControlMessage::Ask(ask) => Some(format!("  asks for {}", question(&ask.what)?)),
             ControlMessage::Answer(answer) => Some(match answer.what {
                 SyncReply::Roots { roots, .. } => format!("  digests of {} databases", roots.len()),
-                SyncReply::Slots { slots } => format!("  digests of {} slots", slots.len()),
-                SyncReply::Keys { fingerprints, .. } => {
-                    format!("  {} fingerprints", fingerprints.len())
-                }
+                SyncReply::Reserved1(it) | SyncReply::Reserved2(it) => match it {},
                 SyncReply::Transfer { .. } | SyncReply::Large(_) | SyncReply::Commands { .. } => {
                     return None;
                 }
@@ -101,7 +98,7 @@ fn report(holds: &VersionReport) -> String {
     let streams = holds.holds.iter().map(|(stream, seq)| {
         format!("n{}{} to {seq}", stream.node, if stream.epoch == 1 { "" } else { "'" })
     });
-    match holds.move_progress.0 {
+    match holds.move_progress {
         MoveProgress::Begun => format!("report: holds {}", list(streams)),
         progress => format!("report: holds {}; {progress:?}", list(streams)),
     }
@@ -126,10 +123,11 @@ fn slot_map(map: &SlotMap) -> String {
 fn question(question: &SyncQuestion) -> Option<&'static str> {
     Some(match question {
         SyncQuestion::Roots { .. } => "digests of databases",
-        SyncQuestion::Slots { .. } => "digests of slots",
-        SyncQuestion::Keys { .. } => "fingerprints",
-        SyncQuestion::States { .. } | SyncQuestion::Named { .. } => "states",
-        SyncQuestion::Tombstones { .. } => "tombstones",
+        SyncQuestion::Reserved1(it)
+        | SyncQuestion::Reserved2(it)
+        | SyncQuestion::Reserved3(it)
+        | SyncQuestion::Reserved4(it) => match *it {},
+        SyncQuestion::Named { .. } => "states",
         SyncQuestion::Commands { .. } => "commands on several keys",
         SyncQuestion::Transfer { what: TransferQuestion::Begin { subject, .. }, .. } => {
             match subject {

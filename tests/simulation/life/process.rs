@@ -109,7 +109,6 @@ pub fn default_settings(replica: Replica, seeds: &[String]) -> ReplicationSettin
         sync_interval_ms,
         scrub_interval_ms: 60 * sync_interval_ms,
         forget_after_ms: u64::from(config.node_forget_after_s) * 1_000,
-        grace_ms: config.cluster_clocks.max_stamp_ahead_ms.into(),
         node_timeout_ms: config.cluster_node_timeout_ms.into(),
         survives: true,
         ..engines::settings(replica.node, replica.epoch)

@@ -15,8 +15,6 @@ use headcount_store::{ChangeHistory, DrainExtent, Keyspace};
 
 /// Unix time at which runs begin, in milliseconds.
 pub const START_MS: u64 = 1_700_000_000_000;
-/// Grace period of the engine. It is longer than clocks can differ.
-pub const GRACE_MS: u64 = 2_500;
 
 /// A machine and what it runs.
 pub struct Node {
@@ -312,7 +310,6 @@ fn settings(setting: &Setting, replica: Replica, incarnation: u64) -> Replicatio
         scrub_interval_ms: u64::MAX,
         forget_after_ms: setting.forget_after_ms,
         max_stamp_ahead_ms: setting.max_stamp_ahead_ms,
-        grace_ms: GRACE_MS,
         clock_warning_ms: 500,
         node_timeout_ms: setting.node_timeout_ms,
         databases: DATABASES,

@@ -24,7 +24,7 @@ pub struct Setting {
     /// The group of each node, as an index into `GROUPS`.
     pub groups: Vec<usize>,
     /// The region of each node; empty if the nodes have none. Only nodes with regions open tunnels,
-    /// so that the other runs have links which stay broken, as with earlier releases.
+    /// so that the other runs have links which stay broken.
     pub regions: Vec<u64>,
     /// What the network takes between two regions beyond its usual delay.
     pub far_ms: u64,

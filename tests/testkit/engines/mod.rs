@@ -124,7 +124,6 @@ pub fn settings(node: u32, memory: u32) -> ReplicationSettings {
         scrub_interval_ms: u64::MAX,
         forget_after_ms: u64::MAX,
         max_stamp_ahead_ms: 60_000,
-        grace_ms: 60_000,
         clock_warning_ms: 500,
         syncs_before_sending: false,
         node_timeout_ms: 3_000,

@@ -76,7 +76,7 @@ fn once(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let expires_at_ms = now_ms.saturating_add(u64::from(retention_s) * 1000);
     call.reply.written(&reply);
     let large_bytes = if reply.len() > PAGED_REPLY_BYTES_MAX { reply.len() as u64 } else { 0 };
-    if large_bytes == 0 && call.node.keyspace.tokens().has_pages() {
+    if large_bytes == 0 {
         let record = TokenRecord::new(user, hash, protocol, reply);
         call.keys.tokens().add(&args[1], record, counted, expires_at_ms);
     } else {

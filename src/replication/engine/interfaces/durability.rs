@@ -81,7 +81,7 @@ impl Durability<'_> {
             reserved: engine.journal.as_ref().map_or(Stamp::NEVER, Journal::reserved),
             epochs: engine.identity.epochs().clone(),
             record_groups: engine.journal.as_ref().map_or(0, |journal| journal.counted().0),
-            common_encodings: engine.peers.capabilities().common_encodings(),
+            common_version: engine.peers.common_version(),
             unfetched: Unfetched {
                 since_ms: TrailingField(engine.staleness.old_since_ms),
                 is_partial: engine.has_unfinished_fetch(),

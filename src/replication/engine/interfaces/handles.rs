@@ -3,7 +3,6 @@
 use crate::engine::ReplicationEngine;
 use crate::garbage::GcRecord;
 use crate::groups::SlotTable;
-use crate::peers::MemberCapabilities;
 use crate::progress::DrainProgress;
 use crate::service::{Readiness, Stalls};
 use crate::synced::SyncedCalls;
@@ -15,8 +14,6 @@ pub struct Handles {
     pub progress: Arc<DrainProgress>,
     /// The record of garbage collection, which DUMP and RESTORE consult.
     pub collected: Arc<GcRecord>,
-    /// What all members know.
-    pub capabilities: Arc<MemberCapabilities>,
     /// Which slots this node serves.
     pub slot_table: Arc<SlotTable>,
     /// Whether clients are served.
@@ -33,7 +30,6 @@ impl ReplicationEngine {
         Handles {
             progress: self.progress.clone(),
             collected: self.collector.record().clone(),
-            capabilities: self.peers.capabilities(),
             slot_table: self.moves.table().clone(),
             readiness: self.gate.published(),
             stalls: self.stalls.clone(),

@@ -104,7 +104,7 @@ impl Handshakes<'_> {
         self.engine.note_visit(peer.node, now);
         self.engine.journal.iter_mut().for_each(Journal::note_admitted);
         let delivered = resume.delivered.min(self.engine.outbound.batch_log().last());
-        // The notice goes first (see `compat::WITHOUT_NOTICE`).
+        // The notice goes first, because the peer refuses a node whose view arrives without one.
         let slot_map = self
             .engine
             .moves
@@ -217,6 +217,9 @@ impl Handshakes<'_> {
         let engine = &mut *self.engine;
         if let Some(known) = engine.peers.get_mut(&peer.node) {
             known.check_duplicate(peer.boot_id, now)?;
+            if known.is_too_old(peer.boot_id) {
+                return Err(PeerRefusal::TooOld(peer.node));
+            }
         }
         if engine.keeps_out(peer) {
             return Err(PeerRefusal::OnProbation);
@@ -299,13 +302,8 @@ mod tests {
         engine.tick(&keyspace, now);
         assert!(!asks(&mut engine));
         assert_eq!(engine.inspection().status_without_keys(now).peers[0].service, Service::Loading);
-        let view = ControlMessage::View(engine.view.entries().to_vec()).to_frame();
-        engine.receive(
-            &keyspace,
-            INCOMING,
-            &PeerFrame::new(KIND_CONTROL, view.payload().clone()),
-            now,
-        )?;
+        let notice = PeerFrame::new(KIND_CONTROL, engine.notices.to_frame(now).payload().clone());
+        engine.receive(&keyspace, INCOMING, &notice, now)?;
         engine.tick(&keyspace, now);
         assert!(asks(&mut engine));
         Ok(())

@@ -1,7 +1,6 @@
 //! Reports on replication, for INFO, CLUSTER, COUNTER.INFO and the health checks.
 
 use crate::caller::Now;
-use crate::capabilities::Capabilities;
 use crate::engine::ReplicationEngine;
 use crate::engine::catching_up::has_data;
 use crate::groups::SlotTable;
@@ -148,11 +147,6 @@ impl<'e> Inspection<'e> {
     /// The slot map, which assigns key slots to groups.
     pub fn slot_map(&self) -> &'e SlotMap {
         self.engine.view.slot_map()
-    }
-
-    /// Whether a peer has a capability, or knows a data type.
-    pub fn peer_knows(&self, node: NodeId, needed: impl Into<Capabilities>) -> bool {
-        self.engine.peers.get(&node).is_some_and(|peer| peer.knows(needed))
     }
 
     /// Whether this node serves clients, as it tells its peers.

@@ -6,6 +6,7 @@ use crate::engine::disk::{last_sendable, may_send_to};
 use crate::identity::ReplicaIdentity;
 use crate::journal::Journal;
 use crate::members::MembershipView;
+use crate::outbound::BatchAudience;
 use crate::outbound::Outbound;
 use crate::peers::{HeldFrames, PeerState, PeerTable};
 use crate::wire::{EncodedFrame, HealthReport, Packet};
@@ -35,14 +36,15 @@ impl ReplicationEngine {
 impl Traffic<'_> {
     /// Returns the next frame to write to a connection that this node dialled.
     pub fn next_frame(&mut self, connection: ConnectionId) -> Option<EncodedFrame> {
-        let (node, peer) = self
+        let (node, _) = self
             .peers
             .of_connection(connection)
             .filter(|(_, it)| it.outgoing_id() == Some(connection))?;
         if !may_send_to(self.journal, node) {
             return None;
         }
-        let (reader, me) = (peer.audience(self.view.is_in_my_group(node)), self.identity.replica());
+        let (reader, me) =
+            (BatchAudience::of(self.view.is_in_my_group(node)), self.identity.replica());
         let last = last_sendable(self.journal, self.identity);
         let peer = self.peers.get_mut(&node)?;
         let frame = peer.next_frame((self.outbound.batch_log(), reader), me, last);
@@ -131,7 +133,7 @@ impl Traffic<'_> {
     fn connection_with_frames(&self, node: NodeId, peer: &PeerState) -> Option<ConnectionId> {
         peer.connection_with_frames(
             self.outbound.batch_log(),
-            peer.audience(self.view.is_in_my_group(node)),
+            BatchAudience::of(self.view.is_in_my_group(node)),
         )
     }
 }

@@ -55,7 +55,7 @@ impl PeerState {
 
     /// Whether the peer may have yet to find the nodes that have the data.
     pub(crate) fn is_searching(&self) -> bool {
-        self.version_report().is_none_or(|it| it.report.is_searching.0)
+        self.version_report().is_none_or(|it| it.report.is_searching)
     }
 
     /// Records that the peer has finished loading before this node. What it had until then is not

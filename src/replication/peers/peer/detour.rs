@@ -3,7 +3,6 @@
 
 use super::PeerState;
 use crate::caller::{ConnectionId, Now};
-use crate::capabilities::Capability;
 use crate::wire::{Greeting, Packet};
 use headcount_base::{MonoMs, NodeId};
 
@@ -88,7 +87,7 @@ impl PeerState {
             && self.detour.wanted.is_none()
             && self.heard_ms.max(Some(woke_ms)) >= Some(now.mono_ms.saturating_sub(RECENT_MS));
         let out = self.out.as_ref().filter(|out| out.relay.is_none());
-        out.filter(|_| works && self.knows(Capability::Tunnels)).map(|out| out.address())
+        out.filter(|_| works).map(|out| out.address())
     }
 
     /// The address that this node's connection to the peer was dialled at.

@@ -2,11 +2,10 @@
 
 use super::PeerState;
 use crate::caller::{ConnectionId, Now};
-use crate::capabilities::Capability;
 use crate::outbound::{BatchAudience, BatchLog};
 use crate::peers::connection::{OutgoingConnection, QueuedKind};
 use crate::peers::regions::Distance;
-use crate::wire::message::{Ack, ControlMessage, KIND_CONTROL, TrailingField};
+use crate::wire::message::{Ack, ControlMessage, KIND_CONTROL};
 use crate::wire::{EncodedFrame, ReportFrames};
 use headcount_base::{MonoMs, Replica, assert_rule};
 use std::ops::RangeInclusive;
@@ -45,7 +44,7 @@ impl PeerState {
     /// Whether frames for the peer are written in bundles. That is not worth its CPU time for a
     /// peer so near that its batches do not wait, as in the next zone.
     pub(crate) fn takes_bundles(&self) -> bool {
-        self.out.as_ref().is_some_and(|out| out.bundle_ms > 0) && self.knows(Capability::Bundles)
+        self.out.as_ref().is_some_and(|out| out.bundle_ms > 0)
     }
 
     /// Lets the batches up to `seq` go without waiting for their bundle.
@@ -138,8 +137,7 @@ impl PeerState {
         is_cheaper: impl FnOnce(u64) -> bool,
         now: Now,
     ) -> bool {
-        let has_transfers = self.knows(Capability::Transfers);
-        let Some(out) = self.out.as_mut().filter(|_| has_transfers) else { return false };
+        let Some(out) = self.out.as_mut() else { return false };
         let first = out.long_backlog(batch_log, now);
         let skips =
             first.filter(|it| *it < last && !batch_log.has_marks_from(*it)).is_some_and(is_cheaper);
@@ -151,7 +149,7 @@ impl PeerState {
 
     /// The next batch to send on the current connection, unless the peer has missed one.
     pub(crate) fn next_batch(&self, batch_log: &BatchLog, is_in_my_group: bool) -> Option<u64> {
-        self.out.as_ref()?.next_batch(batch_log, self.audience(is_in_my_group))
+        self.out.as_ref()?.next_batch(batch_log, BatchAudience::of(is_in_my_group))
     }
 
     /// The number of the last atomic write that the peer was sent on the current connection.
@@ -182,11 +180,10 @@ impl PeerState {
     }
 
     /// Schedules the acknowledgement of a batch that has just arrived, and returns when it is due.
-    /// A peer that does not say when somebody waits always gets it at once. A version
-    /// report goes with it, if the peer `needs_report`.
+    /// A version report goes with it, if the peer `needs_report`.
     pub(crate) fn ack_batch(&mut self, is_light: bool, needs_report: bool, now: Now) -> MonoMs {
         let delay_ms = if is_light { LIGHT_ACK_DELAY_MS } else { ACK_DELAY_MS };
-        let due_ms = now.mono_ms + if self.knows(Capability::AckRequests) { delay_ms } else { 0 };
+        let due_ms = now.mono_ms + delay_ms;
         match &mut self.out {
             Some(out) if !needs_report => out.ack_by(due_ms),
             Some(out) => out.report_by(due_ms),
@@ -220,12 +217,11 @@ impl PeerState {
         last: u64,
         now: Now,
     ) {
-        let keeps_histories = self.departure_report().is_some();
         let (Some(out), Some(replica)) = (&mut self.out, self.replica) else { return };
         let ack = || {
             let (echo_wall_ms, echo_age_ms) = self.clock.offset.echo(now);
             let ([delivered, held, durable], wall_ms) = (arrived(replica), now.system_ms);
-            let (epoch, durable) = (replica.epoch, TrailingField(durable));
+            let epoch = replica.epoch;
             Ack {
                 epoch,
                 delivered,
@@ -234,11 +230,11 @@ impl PeerState {
                 echo_wall_ms,
                 echo_age_ms,
                 durable,
-                written: TrailingField(Some(last)),
+                written: last,
             }
         };
         out.push_ack(ack, last, now);
-        report.into_iter().for_each(|report| out.push_report(report, keeps_histories, last, now));
+        report.into_iter().for_each(|report| out.push_report(report, last, now));
     }
 
     /// The last batch of this node's batch log `me` that the peer is known to hold durably.

@@ -2,7 +2,6 @@
 
 use super::PeerState;
 use crate::caller::{ConnectionId, Now};
-use crate::capabilities::Capability;
 use crate::quorum::Barrier;
 use crate::wire::{Packet, Standing, VersionVector};
 
@@ -28,11 +27,6 @@ impl PeerState {
         self.standings.received.bid.is_some() && self.standing().is_some()
     }
 
-    /// Whether the peer is known not to answer bids.
-    pub(crate) fn never_consents(&self) -> bool {
-        self.has_sent_frame() && !self.knows(Capability::Consent)
-    }
-
     /// Whether this node, which `holds` these batches, has all that the peer had when it sent its
     /// standing.
     pub(crate) fn is_caught_up_with(&self, holds: &VersionVector) -> bool {
@@ -51,7 +45,7 @@ impl PeerState {
     /// Whether the peer can be sent this standing, and does not have it.
     pub(crate) fn lacks_standing(&self, standing: &Standing) -> bool {
         let Standings { sent, sent_on, .. } = &self.standings;
-        self.knows(Capability::Consent)
+        self.has_sent_notice()
             && self.out.is_some()
             && (*sent_on != self.outgoing_id() || sent != standing)
     }

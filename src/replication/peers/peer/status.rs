@@ -2,7 +2,6 @@
 
 use super::PeerState;
 use crate::caller::Now;
-use crate::compat;
 use crate::outbound::Unconfirmed;
 use crate::peers::connection::{IncomingConnection, OutgoingConnection};
 use crate::status::{Health, PeerStatus};
@@ -10,15 +9,9 @@ use crate::wire::Service;
 use headcount_base::{MonoMs, NodeId};
 
 impl PeerState {
-    /// Whether the peer serves clients, as far as is known. A peer without notices counts as
-    /// serving once it has sent a frame.
+    /// Whether the peer serves clients, as far as is known.
     pub(crate) fn service(&self) -> Service {
-        let assumed = if self.has_sent_frame() {
-            Service::Since(compat::UNANNOUNCED_SINCE_MS)
-        } else {
-            Service::Loading
-        };
-        self.service.unwrap_or(assumed)
+        self.service.unwrap_or_default()
     }
 
     /// The time since the peer was last heard; `None` if it never was.

@@ -110,7 +110,6 @@ fn every_wait_for_a_peer_ends() {
     assert_eq!(serves_after_ms(&lost), Some(1500));
     assert_eq!(serves_after_ms(&PeerFacts { is_busy: true, ..lost.clone() }), Some(30_000));
     assert_eq!(serves_after_ms(&PeerFacts { service: Service::Ending, ..lost }), Some(0));
-    assert_eq!(serves_after_ms(&PeerFacts { never_consents: true, ..mute }), Some(0));
 }
 
 #[test]

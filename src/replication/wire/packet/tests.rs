@@ -1,21 +1,13 @@
 //! Pins the bytes of every kind of packet. Released nodes send and read them, so they only grow.
 
 use super::{MARKS, split_mark};
-use crate::capabilities::Capability;
 use crate::slot_map::SlotMap;
 use crate::wire::Place;
-use crate::wire::message::TrailingField;
 use crate::wire::*;
 use headcount_base::{NodeId, Replica, Stamp, UnixMs};
-use headcount_crdt::Kind;
 use proptest::prelude::*;
 
 const WRITER: Replica = Replica { node: 7, epoch: 2 };
-
-/// A notice as 7d72417 sends it.
-const SHORT_NOTICE: &str = "ffffffffff 01ac02 0168 eb31";
-/// A health report as 4b6f60f8 sends it.
-const SHORT_REPORT: &str = "fffffffffe 01 02 03 04 01 01 0174 05";
 
 /// Decodes hexadecimal digits, between which spaces separate the fields.
 fn bytes(hex: &str) -> Vec<u8> {
@@ -41,29 +33,29 @@ fn notice(service: Service, tls_port: u16) -> Notice {
     Notice {
         service,
         clients: ClientAddress { host: "h".into(), port: 6379, tls_port },
+        candidacy: Some(Candidacy::default()),
         ..Notice::default()
     }
 }
 
 fn notices() -> [(Notice, &'static str); 4] {
-    let (candidacy, place) =
-        (Some(Default::default()), Place { region: "r".into(), zone: "z".into() });
+    let place = Place { region: "r".into(), zone: "z".into() };
     [
         (
-            Notice { candidacy, place, fetches_from_afar: true, ..notice(Service::Loading, 0) },
+            Notice { place, fetches_from_afar: true, ..notice(Service::Loading, 0) },
             "ffffffffff 00 0168 eb31 00 07 01010101010101010101010101010101 02 000000 00 00 00 00 0172 017a 01",
         ),
         (
             notice(Service::Loading, 0),
-            "ffffffffff 00 0168 eb31 00 07 01 01 01 01 01 01 01 01 01 01 01 01 01 01 01 01",
+            "ffffffffff 00 0168 eb31 00 07 01010101010101010101010101010101 02 000000 00 00 00 00",
         ),
         (
             notice(Service::Since(300), 6390),
-            "ffffffffff 01ac02 0168 eb31 f631 07 01 01 01 01 01 01 01 01 01 01 01 01 01 01 01 01",
+            "ffffffffff 01ac02 0168 eb31 f631 07 01010101010101010101010101010101 02 000000 00 00 00 00",
         ),
         (
             notice(Service::Ending, 0),
-            "ffffffffff 02 0168 eb31 00 07 01 01 01 01 01 01 01 01 01 01 01 01 01 01 01 01",
+            "ffffffffff 02 0168 eb31 00 07 01010101010101010101010101010101 02 000000 00 00 00 00",
         ),
     ]
 }
@@ -157,7 +149,7 @@ fn health_report() -> (HealthReport, &'static str) {
         primary_prefixes: vec![b"p".into()],
         single_server_view: true,
         users: Some(UserDigests { named, others: UserDigest { permissions: 15, passwords: 16 } }),
-        recording: TrailingField([("r".into(), "s".into())].into()),
+        recording: [("r".into(), "s".into())].into(),
     });
     let hex = "fffffffffe 01 02 03 04 01 01 0174 05 \
         01 0176 06 07 01 0161 0162 08 09 0a 010b0c 01 016b 0165 0161 010163 0164 \
@@ -338,30 +330,23 @@ fn every_mark_is_unique_pinned_and_documented() {
         let row = format!("| `{kind:?}` | `{}` |", mark.map(|it| format!("{it:02x}")).concat());
         assert!(page.contains(&row), "docs/design/messages.md lacks {row}");
     }
-    for (at, flag) in Capability::FLAGS.iter().enumerate() {
-        let row = format!("| `{flag:?}` | flag {} |", at + 1);
-        assert!(page.contains(&row), "docs/design/messages.md lacks {row}");
-    }
+    let row = format!("\n| {} | 0.", ProtocolVersion::CURRENT.0);
+    assert!(page.contains(&row), "docs/design/messages.md lacks the protocol version");
 }
 
 #[test]
-fn the_shorter_packets_of_earlier_releases_are_read() {
-    use Capability::*;
-    let all = [StampsAhead, Forwarding, BatchMarks, AckRequests, QuietGroups, Consent];
-    for (sender, rest, tls_port, last_type, count) in [
-        ("7d72417", "", 0, Kind::List, 1),
-        ("4b6f60f8", "f631 07", 6390, Kind::Limit, 2),
-        ("795faf89", "f631 07 01 01 01", 6390, Kind::Limit, 6),
-        ("two flags", "f631 07 01 01 00", 6390, Kind::Limit, 5),
-        ("a damaged flag", "f631 07 01 02 01", 6390, Kind::Limit, 4),
-    ] {
-        let mut expected = notice(Service::Since(300), tls_port);
-        expected.capabilities =
-            all[..count].iter().fold(last_type.into(), |known, it| known.with(*it, true));
-        let packet = bytes(&format!("{SHORT_NOTICE} {rest}"));
-        assert_eq!(Packet::read(&packet), Packet::Notice(expected), "{sender}");
-    }
-    assert_eq!(Packet::read(&bytes(SHORT_REPORT)), Packet::HealthReport(short_report().into()));
+fn only_the_notices_of_0_5_0_and_later_are_read() {
+    let version =
+        |rest: &str| match Packet::read(&bytes(&format!("ffffffffff 00 0168 eb31 {rest}"))) {
+            Packet::Notice(notice) => Some(notice.version),
+            _ => None,
+        };
+    let with_steps = |count| version(&format!("00 07 {} 02 000000 00000000", "01".repeat(count)));
+    assert_eq!(with_steps(15), Some(ProtocolVersion::OLDEST));
+    assert_eq!(with_steps(17), Some(ProtocolVersion(17)));
+    assert_eq!([14, 300].map(with_steps), [None; 2]);
+    // These are the notices of 7d72417, 4b6f60f8 and 795faf89.
+    assert_eq!(["", "f631 07", "f631 07 01 01 01"].map(version), [None; 3]);
 }
 
 #[test]

@@ -5,7 +5,7 @@ use headcount_base::decimal::Decimal;
 use headcount_base::{Name, Stamp};
 use headcount_crdt::{Amount, Kind};
 
-/// The tags of the encodings of an [`Increment`]. Released nodes read the first three.
+/// The tags of the encodings of an [`Increment`].
 const STRING: u8 = 0;
 const FIELD: u8 = 1;
 const SCORE: u8 = 2;
@@ -72,7 +72,7 @@ impl Increment {
         }
     }
 
-    /// Encodes the increment as released nodes do.
+    /// Encodes the increment in its stored format.
     fn put(&self, out: &mut Vec<u8>) {
         let mut put_fixed = |tag, by: [u8; 8]| out.extend([tag].into_iter().chain(by));
         match self {

@@ -8,10 +8,9 @@ use headcount_base::{Replica, Stamp, Tag};
 use headcount_crdt::{Amount, Fate, Progress, RepeatedCell};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// The start of a member that describes a run. Released nodes take it for a cancellation with an
-/// unknown kind of amount, and skip it.
+/// The start of a member that describes a run. No cancellation begins with these bytes.
 const RUN: &[u8] = &[0, 0, 0, 0, 0, 0xff];
-/// The same for a run with a short period, which 0.5.0 skips too.
+/// The same for a run with a short period, which 0.5.0 skips.
 const RUN_OF_SHORT_PERIOD: &[u8] = &[0, 0, 0, 0, 0, 0xfe];
 
 /// Identifies a user in a run. The name is empty, and the id 0, for all who may write all keys.
@@ -43,7 +42,7 @@ pub(crate) struct Run {
 pub(crate) struct Cancellation {
     pub(crate) cell: RepeatedCell,
     pub(crate) count: Count,
-    /// A hash of the token. Two increments of a released node may differ in nothing else.
+    /// A hash of the token. Two increments that 4b6f60f8 has stored may differ in nothing else.
     pub(crate) salt: u64,
 }
 

@@ -38,7 +38,6 @@ pub struct TokenUsage {
 pub struct TokenState {
     /// Finds tokens in their pages. No other lock is taken while this one is held.
     index: Mutex<TokenIndex>,
-    peers_read_pages: AtomicBool,
     peers_know_short_periods: AtomicBool,
     /// The commands that have run more than once under a token.
     pub(crate) repeats: Repeats,
@@ -77,18 +76,6 @@ pub struct Tokens<'k> {
 }
 
 impl Tokens<'_> {
-    /// Whether new tokens may be stored in pages, which released nodes do not read.
-    pub fn has_pages(self) -> bool {
-        !self.keyspace.has_peers() || self.keyspace.once.peers_read_pages.load(Relaxed)
-    }
-
-    /// Tells the store whether all other members read pages of tokens.
-    pub fn set_peers_read_pages(self, all_read_them: bool) {
-        if self.keyspace.once.peers_read_pages.load(Relaxed) != all_read_them {
-            self.keyspace.once.peers_read_pages.store(all_read_them, Relaxed);
-        }
-    }
-
     /// Whether new counts may have short periods, in which 0.5.0 cancels nothing.
     pub(crate) fn has_short_periods(self) -> bool {
         let once = &self.keyspace.once;
