@@ -11,7 +11,9 @@ use headcount_store::{ChangeHistory, Keyspace};
 use headcount_tools::cli::{self, Invocation};
 use headcount_tools::import::{self, Importing, StartImport};
 use headcount_tools::remote::{self, RemoteError};
-use headcount_tools::{backup, compare, dump, export, follow, rebalance, restore, scale, status};
+use headcount_tools::{
+    backup, compare, dump, export, follow, leave, rebalance, restore, scale, status,
+};
 use headcount_tools::{container, data_directory, demo};
 use mimalloc::MiMalloc;
 use std::error::Error;
@@ -78,6 +80,7 @@ fn run(invocation: Invocation) -> Result<(), Box<dyn Error>> {
         Invocation::Dump(login) => Ok(dump::dump(&login)?),
         Invocation::Restore(options) => Ok(restore::restore(&options)?),
         Invocation::Rebalance(options) => Ok(rebalance::run(&options)?),
+        Invocation::Leave(options) => Ok(leave::run(&options)?),
         Invocation::Scale(options) => Ok(scale::run(&options)?),
         // Unlike `println!`, this does not panic when the reader is gone (`headcount
         // --help | head`).

@@ -46,6 +46,9 @@ _headcount() {
             headcount,import)
                 cmd="headcount__subcmd__import"
                 ;;
+            headcount,leave)
+                cmd="headcount__subcmd__leave"
+                ;;
             headcount,ping)
                 cmd="headcount__subcmd__ping"
                 ;;
@@ -94,6 +97,9 @@ _headcount() {
             headcount__subcmd__help,import)
                 cmd="headcount__subcmd__help__subcmd__import"
                 ;;
+            headcount__subcmd__help,leave)
+                cmd="headcount__subcmd__help__subcmd__leave"
+                ;;
             headcount__subcmd__help,ping)
                 cmd="headcount__subcmd__help__subcmd__ping"
                 ;;
@@ -119,7 +125,7 @@ _headcount() {
 
     case "${cmd}" in
         headcount)
-            opts="demo status ping import follow compare export dump restore rebalance scale check repair container healthcheck help"
+            opts="demo status ping import follow compare export dump restore rebalance leave scale check repair container healthcheck help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 1 ]] ; then
                 mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
                 return 0
@@ -574,7 +580,7 @@ _headcount() {
             return 0
             ;;
         headcount__subcmd__help)
-            opts="demo status ping import follow compare export dump restore rebalance scale check repair container healthcheck help"
+            opts="demo status ping import follow compare export dump restore rebalance leave scale check repair container healthcheck help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
                 return 0
@@ -727,6 +733,20 @@ _headcount() {
             mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
             return 0
             ;;
+        headcount__subcmd__help__subcmd__leave)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
+            return 0
+            ;;
         headcount__subcmd__help__subcmd__ping)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
@@ -827,6 +847,83 @@ _headcount() {
                     return 0
                     ;;
                 --db-map)
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
+                    return 0
+                    ;;
+                --host)
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
+                    return 0
+                    ;;
+                -h)
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
+                    return 0
+                    ;;
+                --port)
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
+                    return 0
+                    ;;
+                -p)
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
+                    return 0
+                    ;;
+                --socket)
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
+                    return 0
+                    ;;
+                -s)
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
+                    return 0
+                    ;;
+                --user)
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
+                    return 0
+                    ;;
+                --pass)
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
+                    return 0
+                    ;;
+                -a)
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
+                    return 0
+                    ;;
+                --cacert)
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
+                    return 0
+                    ;;
+                --cacertdir)
+                    COMPREPLY=()
+                    if [[ "${BASH_VERSINFO[0]}" -ge 4 ]]; then
+                        compopt -o plusdirs
+                    fi
+                    return 0
+                    ;;
+                --cert)
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
+                    return 0
+                    ;;
+                --key)
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
+                    return 0
+                    ;;
+                --sni)
+                    mapfile -t COMPREPLY < <(compgen -f "${cur}")
+                    return 0
+                    ;;
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
+            return 0
+            ;;
+        headcount__subcmd__leave)
+            opts="-h -p -s -a --timeout --host --port --socket --user --pass --tls --cacert --cacertdir --cert --key --sni --insecure"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
+                mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
+                return 0
+            fi
+            case "${prev}" in
+                --timeout)
                     mapfile -t COMPREPLY < <(compgen -f "${cur}")
                     return 0
                     ;;

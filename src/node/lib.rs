@@ -317,6 +317,11 @@ impl Node {
         self.cluster.as_ref().is_some_and(|cluster| cluster.readiness.is_isolated())
     }
 
+    /// Whether this node has a vote on linearizable keys.
+    pub fn is_linearizable_voter(&self) -> bool {
+        self.consensus.as_ref().is_some_and(|consensus| consensus.stats().is_voter)
+    }
+
     /// Whether the data is still being read from the disk, or imported.
     #[inline]
     pub fn is_reading(&self) -> bool {

@@ -183,10 +183,13 @@ impl PeerTasks {
             self.await_confirmations(survives).await;
         }
         self.listener.close();
-        // A node with a disk comes back as the same incarnation, so it is away, and has not left.
-        if !survives && let Some(beside) = shared.block_scripts() {
-            shared.engine_with_keys(&beside, |engine, keyspace, now| {
-                engine.administration().leave(keyspace, now)
+        // A node with a disk comes back as the same incarnation, unless it was told to leave.
+        if (!survives || !shared.node.is_linearizable_voter())
+            && let Some(beside) = shared.block_scripts()
+        {
+            shared.engine_with_keys(&beside, |engine, keyspace, now| match survives {
+                true => engine.administration().leave_if_prepared(keyspace, now),
+                false => engine.administration().leave(keyspace, now),
             });
         }
         shared.leaving.set(true);

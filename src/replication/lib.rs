@@ -39,8 +39,8 @@ mod wire;
 
 pub use caller::{Affected, ConnectionId, Dial, InputFault, Now};
 pub use engine::{
-    Administration, Durability, Failover, Handles, Handshakes, Inspection, Persistence,
-    ReplicationEngine, Roles, Traffic, Tunnels,
+    Administration, Durability, Failover, Handles, Handshakes, Inspection, LeaveRefusal, LeaveWait,
+    Persistence, ReplicationEngine, Roles, Traffic, Tunnels,
 };
 pub use garbage::{GcRecord, Loss, NotAdmitted};
 pub use groups::{

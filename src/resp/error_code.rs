@@ -133,6 +133,7 @@ known_errors! {
     LoadingFromDisk = ["LOADING Redis is loading"] " the dataset in memory",
     GroupDown = ["CLUSTERDOWN no node of group"],
     /// EXECABORT quotes this error.
+    LeaveWaits = ["TRYAGAIN this node is leaving"] ", and waits for ",
     CrossSlot = "CROSSSLOT " ["Keys in request don't hash"] " to the same slot",
     /// FUNCTION LOAD puts the name of the library before this text.
     AlreadyExists = " " ["already exists"],

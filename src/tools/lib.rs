@@ -11,6 +11,7 @@ pub mod dump;
 pub mod export;
 pub mod follow;
 pub mod import;
+pub mod leave;
 pub mod rebalance;
 pub mod remote;
 pub mod restore;

@@ -32,6 +32,7 @@ mod functions;
 mod groups;
 mod heartbeats;
 mod http;
+mod leaving;
 mod limits;
 mod linearizable;
 mod lists;

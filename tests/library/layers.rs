@@ -53,7 +53,7 @@ const INSIDES: &[Inside] = &[
             &["cli", "data_directory"],
             &["remote"],
             &["backup", "transfer"],
-            &["compare", "dump", "export", "import", "rebalance", "restore", "status"],
+            &["compare", "dump", "export", "import", "leave", "rebalance", "restore", "status"],
             &["follow", "scale"],
             &["container", "demo"],
         ],

@@ -100,8 +100,14 @@ fn an_installation_of_the_first_chart_keeps_its_nodes_and_then_grows() {
     }
 
     let smaller = rendered(&values.replace("replicas: 2", "replicas: 1"));
-    let refusal = release.kubernetes.run_hook(&smaller, "pre-upgrade").expect_err("a refusal");
-    assert!(refusal.contains("CLUSTER VOTER REMOVE hc-1.hc-nodes:7379"), "{refusal}");
+    release.kubernetes.run_hook(&smaller, "pre-upgrade").expect("a job that succeeds");
+    let state = |release: &Release| {
+        let info = release.ask("hc-1", "INFO replication linearizable");
+        ["leaving", "linearizable_is_voter"].map(|name| field(&info, name).to_owned())
+    };
+    assert_eq!(state(&release), ["1", "no"]);
+    release.kubernetes.run_hook(&rendered(values), "post-rollback").expect("a job that succeeds");
+    eventually("the node stays", || state(&release) == ["0", "no"]);
 
     // The pods restart for TLS while the job moves slots.
     let tls = format!("tls: {{ secret: {TLS_SECRET}, clients: optional, peers: optional }}");

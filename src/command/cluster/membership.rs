@@ -6,9 +6,22 @@ use crate::{After, Args, Call, CommandError, subcommand_refused};
 use headcount_base::NodeId;
 use headcount_base::number::parse_i64;
 use headcount_config::peer_address;
+use headcount_paxos::router::Voter;
+use headcount_replication::Status;
 
 /// Length of a node id in Redis. Headcount pads its 32-bit ids with zeros to this length.
 const MAX_ID_DIGITS: usize = 40;
+
+const NEEDED_FOR_PRIMARY: CommandError = CommandError::fixed(
+    "NOQUORUM the node was not removed: without it, its group reaches no majority of its voters. \
+     Start the voters that are down, and take nodes out by `headcount leave`. If they are lost for \
+     good, first run CLUSTER FAILOVER TAKEOVER on a node of that group",
+);
+const NEEDED_FOR_LINEARIZABLE_KEYS: CommandError = CommandError::fixed(
+    "NOQUORUM the node was not removed: without it, too few voters of linearizable keys are \
+     reachable. Start those that CLUSTER VOTER LIST shows as not reached, and take nodes out by \
+     `headcount leave`",
+);
 
 pub(crate) const MEET: Command = Command {
     name: "meet",
@@ -86,14 +99,35 @@ fn forget(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let unknown =
         || CommandError::text(format!("ERR Unknown node {}", String::from_utf8_lossy(word)));
     let node = node_id(word).ok_or_else(unknown)?;
-    if node == status(call)?.node {
+    let status = status(call)?;
+    if node == status.node {
         return Err(CommandError::fixed("ERR I tried hard but I can't forget myself..."));
     }
-    if !cluster.change(|engine, _| engine.administration().forget(node)) {
-        return Err(unknown());
+    if is_needed_for_linearizable_keys(call, &status, node) {
+        return Err(NEEDED_FOR_LINEARIZABLE_KEYS);
     }
+    cluster.change(|engine, _| match engine.administration().is_needed_for_majority(node) {
+        true => Err(NEEDED_FOR_PRIMARY),
+        false => engine.administration().forget(node).then_some(()).ok_or_else(unknown),
+    })?;
     call.reply.ok();
     Ok(())
+}
+
+/// Whether a member is a voter of linearizable keys, and the other voters that can be reached are
+/// no quorum. Voters are known by their addresses, so a member whose address another node has taken
+/// over is none.
+fn is_needed_for_linearizable_keys(call: &Call<'_, '_>, status: &Status, node: NodeId) -> bool {
+    let peer = status.peers.iter().find(|peer| peer.node == node);
+    let Some((consensus, peer)) = call.node.consensus.as_deref().zip(peer) else { return false };
+    let is_replaced = status.address == peer.address
+        || status.peers.iter().any(|it| it.node != node && it.address == peer.address);
+    let stats = consensus.stats();
+    let is_it = |voter: &Voter| *voter.address == *peer.address.as_bytes();
+    let reachable = stats.members.iter().filter(|it| it.is_reachable && !is_it(it)).count();
+    !is_replaced
+        && stats.members.iter().any(is_it)
+        && reachable < stats.read_quorum.max(stats.write_quorum)
 }
 
 /// Parses a node id, either in the 40 digits of CLUSTER NODES or in the 8 of INFO.

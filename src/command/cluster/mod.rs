@@ -5,6 +5,7 @@ mod each;
 mod failover;
 mod identity;
 mod info;
+mod leave;
 mod links;
 mod map;
 mod membership;
@@ -46,6 +47,7 @@ const CLUSTER: Command = Command {
         HELP,
         info::INFO,
         slots::KEYSLOT,
+        leave::LEAVE,
         links::LINKS,
         membership::MEET,
         moves::MIGRATESLOTS,

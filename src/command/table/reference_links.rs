@@ -16,6 +16,7 @@ const SECTIONS: &[(&str, &[&str])] = &[
     ("reference/cluster-commands.md#cluster-each", &["cluster|each"]),
     ("reference/cluster-commands.md#cluster-getslotmigrations", &["cluster|getslotmigrations"]),
     ("reference/cluster-commands.md#cluster-migrateslots", &["cluster|migrateslots"]),
+    ("reference/cluster-commands.md#cluster-leave", &["cluster|leave"]),
     ("reference/cluster-commands.md#cluster-voter", &["cluster|voter"]),
     ("reference/counter-info.md#of-a-counter-or-field", &["counter.info"]),
     ("reference/history.md#tsget", &["ts.get"]),

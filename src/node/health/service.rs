@@ -75,7 +75,7 @@ fn no_majority(facts: &Facts, _: &Rises) -> Option<Problem> {
     let problem = Problem::new(Severity::Critical, "primary-no-quorum", title)
         .effect(effect)
         .advice("Start the other nodes of the group, or repair the network between them. If they are \
-             lost for good, remove them, and run CLUSTER FAILOVER TAKEOVER on a node of this group.")
+             lost for good, run CLUSTER FAILOVER TAKEOVER on a node of this group, and remove them.")
         .docs("concepts/quorum.md");
     Some(problem)
 }

@@ -35,6 +35,7 @@ mod incoming;
 mod interfaces;
 #[cfg(test)]
 mod large_key_tests;
+mod leaving;
 mod members;
 mod moves;
 mod packets;
@@ -57,6 +58,7 @@ pub use interfaces::{
     Administration, Durability, Failover, Handles, Handshakes, Inspection, Persistence, Traffic,
     Tunnels,
 };
+pub use leaving::{LeaveRefusal, LeaveWait};
 pub use roles::Roles;
 
 use super::absence::{Absence, Side};

@@ -157,10 +157,12 @@ impl ReplicationEngine {
         }
     }
 
-    /// Makes voters of the nodes that follow, and drops those that are no members any more.
+    /// Makes voters of the nodes that follow, and drops those that are leaving or are no members
+    /// any more.
     fn change_voters(&mut self, peers: &[&RosterEntry]) {
         let me = self.settings().node;
         let Some(tenure) = &mut self.roles.quorum.tenure else { return };
+        let peers = &Vec::from_iter(peers.iter().copied().filter(|it| !it.is_leaving()));
         let is_voter =
             |node: NodeId| tenure.majorities.0.last().is_some_and(|it| it.contains(&node));
         let is_new = |it: &RosterEntry| {

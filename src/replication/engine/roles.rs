@@ -5,6 +5,7 @@ use crate::quorum::Quorum;
 use crate::roster::{Election, Roster};
 use crate::service::{PrimaryRole, Succession};
 use crate::settings::PrimarySettings;
+use crate::wire::VersionVector;
 use std::sync::Arc;
 
 /// Which node is the primary, and how far a change of the primary has come.
@@ -16,6 +17,8 @@ pub struct Roles {
     pub(super) election: Election,
     pub(super) succession: Succession,
     pub(super) quorum: Quorum,
+    /// Set by CLUSTER LEAVE: the batches that this node held then, which a peer has to confirm.
+    pub(super) leaving: Option<VersionVector>,
 }
 
 impl Roles {

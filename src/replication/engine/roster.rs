@@ -180,7 +180,7 @@ impl ReplicationEngine {
     fn condition(&self, peers: &[&RosterEntry], now: Now) -> Condition {
         // A primary lacks no write that it has to order, however late its peers' own writes are.
         let is_old = self.staleness.old_since_ms.is_some() && !self.roles.election.is_incumbent();
-        if self.notices.latest().service == Service::Ending {
+        if self.notices.latest().service == Service::Ending || self.roles.leaving.is_some() {
             Condition::Stopping
         } else if self.lacks_voters(peers) {
             Condition::CutOff

@@ -98,6 +98,17 @@ impl RosterEntry {
         self.candidacy.map(|it| it.merit.condition)
     }
 
+    /// Whether the member still serves clients, but is leaving the cluster (CLUSTER LEAVE).
+    pub fn is_leaving(&self) -> bool {
+        matches!(self.service, Service::Since(_)) && self.condition() == Some(Condition::Stopping)
+    }
+
+    /// Whether the member is cut off, and neither is nor follows a primary that has a majority.
+    pub(crate) fn lacks_majority(&self) -> bool {
+        self.condition() >= Some(Condition::CutOff)
+            && self.candidacy.is_some_and(|it| it.takeovers.is_none())
+    }
+
     pub(crate) fn is_alive(&self) -> bool {
         self.contact != Contact::Lost
     }

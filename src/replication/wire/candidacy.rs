@@ -38,6 +38,7 @@ pub(crate) enum Condition {
     DiskFails,
     /// The node reaches less than half of its group, or no majority of its voters.
     CutOff,
+    /// The node shuts down, or is leaving the cluster.
     Stopping,
 }
 

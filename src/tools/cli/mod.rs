@@ -28,8 +28,9 @@ pub(crate) use key_map::KeyMap;
 pub(crate) use login::PASSWORD_VARIABLE;
 pub use login::{Login, ServerAddress};
 pub(crate) use options::{
-    ContainerOptions, DemoOptions, ExistingKeys, ExportOptions, ImportOptions, MigrateOptions,
-    PlannedNode, RebalanceOptions, RestoreOptions, ScaleOptions, ScalePhase, StatusOptions,
+    ContainerOptions, DemoOptions, ExistingKeys, ExportOptions, ImportOptions, LeaveOptions,
+    MigrateOptions, PlannedNode, RebalanceOptions, RestoreOptions, ScaleOptions, ScalePhase,
+    StatusOptions,
 };
 pub use process_list::hide_secrets;
 pub use syntax::command;
@@ -68,6 +69,8 @@ pub enum Invocation {
     Export(Box<ExportOptions>),
     /// Spread the keys of a cluster over its groups.
     Rebalance(Box<RebalanceOptions>),
+    /// Take a running node out of its cluster.
+    Leave(Box<LeaveOptions>),
     /// Fit a cluster to the nodes that an orchestrator runs.
     Scale(Box<ScaleOptions>),
     /// Check a log directory or a backup, and describe its content.

@@ -120,6 +120,13 @@ pub struct RebalanceOptions {
     pub(crate) dry_run: bool,
 }
 
+/// Options of `headcount leave`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LeaveOptions {
+    pub(crate) login: Login,
+    pub(crate) timeout: Duration,
+}
+
 /// A node that an orchestrator runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct PlannedNode {

@@ -5,8 +5,9 @@ use super::Invocation;
 use super::key_map::KeyMapArgs;
 use super::login::LoginArgs;
 use super::options::{
-    ContainerOptions, DemoOptions, ExistingKeys, ExportOptions, ImportOptions, MigrateOptions,
-    PlannedNode, RebalanceOptions, RestoreOptions, ScaleOptions, ScalePhase, StatusOptions,
+    ContainerOptions, DemoOptions, ExistingKeys, ExportOptions, ImportOptions, LeaveOptions,
+    MigrateOptions, PlannedNode, RebalanceOptions, RestoreOptions, ScaleOptions, ScalePhase,
+    StatusOptions,
 };
 use super::redis_url::SourceArgs;
 use super::values;
@@ -221,6 +222,22 @@ Examples:
   headcount rebalance --weight b=2 --drain c --dry-run --port 7001")]
     Rebalance(RebalanceArgs),
 
+    /// Take a running node out of its cluster, and shut it down
+    #[command(after_help = "\
+The node first hands over its writes, its role and its votes. It stays if its group would lose its \
+keys or its majority. If the subcommand is interrupted, run it again, or send the node CLUSTER \
+LEAVE ABORT.
+
+Example:
+  headcount leave --port 7003")]
+    Leave {
+        /// Give up, and keep the node, if it has not handed everything over after this time
+        #[arg(long, value_name = "SECONDS", default_value = "60", value_parser = values::timeout)]
+        timeout: Duration,
+        #[command(flatten)]
+        login: LoginArgs,
+    },
+
     /// Fit a cluster to the nodes that an orchestrator such as Kubernetes runs
     #[command(after_help = "\
 Each node is named by its cluster-announce, and asked at that host on the same client port, so \
@@ -330,6 +347,9 @@ impl Subcommand {
                 Invocation::Restore(Box::new(RestoreOptions { login, file, new, lost, groups }))
             }
             Subcommand::Rebalance(rebalance) => Invocation::Rebalance(Box::new(rebalance.check()?)),
+            Subcommand::Leave { timeout, login } => {
+                Invocation::Leave(Box::new(LeaveOptions { login: login.check()?, timeout }))
+            }
             Subcommand::Scale(scale) => Invocation::Scale(Box::new(scale.check()?)),
             Subcommand::Check { path } => Invocation::Check(path),
             Subcommand::Repair { from, into } => Invocation::Repair { from, into },
@@ -402,8 +422,8 @@ type PlannedNodes = Vec<PlannedNode>;
 
 #[derive(Args)]
 pub(super) struct ScaleArgs {
-    /// Before nodes stop, `prepare` drains the groups that go away. Afterwards, `finish` removes
-    /// the nodes that have stopped, and gives new groups slots
+    /// Before nodes stop, `prepare` drains the groups that go away, and has the nodes hand over as
+    /// for `leave`. Afterwards, `finish` removes those that were down, and gives new groups slots
     phase: ScalePhaseName,
     /// For prepare: the nodes that run now, as GROUP=HOST:CLUSTER-PORT, with commas
     #[arg(long, value_name = "NODES", value_parser = values::nodes)]

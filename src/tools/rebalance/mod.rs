@@ -5,8 +5,8 @@ mod plan;
 mod progress;
 
 use crate::cli::{Login, RebalanceOptions};
-use crate::remote::{self, RemoteError, call, grouped, unexpected};
-use headcount_client::{Client, Reply};
+use crate::remote::{self, RemoteError, call, call_for_text, grouped};
+use headcount_client::Client;
 use headcount_resp::info_text::{field, numbered, part};
 use plan::{GroupSlots, SlotTransfer, ranges, shares, transfers};
 use progress::MoveProgressDisplay;
@@ -152,15 +152,6 @@ fn read(client: &mut Client, login: &Login) -> Result<ClusterSlots, RebalanceErr
 
 fn replication_info(client: &mut Client) -> Result<String, RemoteError> {
     call_for_text(client, &[b"INFO", b"replication"])
-}
-
-fn call_for_text(client: &mut Client, command: &[&[u8]]) -> Result<String, RemoteError> {
-    match call(client, command)? {
-        Reply::Bulk(text) | Reply::Verbatim(text) => {
-            Ok(String::from_utf8_lossy(&text).into_owned())
-        }
-        other => Err(unexpected(&other)),
-    }
 }
 
 /// Reads the section `replication` of INFO; `None` if the node has no `cluster-port`.

@@ -51,6 +51,19 @@ pub(crate) fn call(
     }
 }
 
+/// As [`call`], for a command that replies with a string.
+pub(crate) fn call_for_text(
+    runner: &mut dyn CommandRunner,
+    command: &[&[u8]],
+) -> Result<String, RemoteError> {
+    match call(runner, command)? {
+        Reply::Bulk(text) | Reply::Verbatim(text) => {
+            Ok(String::from_utf8_lossy(&text).into_owned())
+        }
+        other => Err(unexpected(&other)),
+    }
+}
+
 /// Returns a section of INFO, or `None` if the user may not run INFO.
 pub(crate) fn info(
     runner: &mut dyn CommandRunner,

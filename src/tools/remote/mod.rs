@@ -10,9 +10,10 @@ mod moments;
 mod pipeline;
 mod progress;
 mod scan;
+mod voters;
 
 pub(crate) use all_keys::{AllKeys, has_all_keys};
-pub(crate) use command_runner::{CommandRunner, ask, call, config_value, info};
+pub(crate) use command_runner::{CommandRunner, ask, call, call_for_text, config_value, info};
 pub use connect::ping;
 pub(crate) use connect::{connect, connect_for_info, connect_redis};
 pub use error::RemoteError;
@@ -24,9 +25,11 @@ pub(crate) use progress::{ProgressMeter, bar};
 pub(crate) use scan::{
     KeyPage, Pages, bulk_strings, databases, libraries, scan_all, select, unexpected,
 };
+pub(crate) use voters::{ListedVoter, voters};
 
 use headcount_base::number::parse_u64;
 use headcount_resp::ErrorCode;
+use std::io::{self, Write};
 
 /// Default of `proto-max-bulk-len` in Redis, for servers that do not report theirs.
 const ARGUMENT_BYTES_MAX: usize = 512 << 20;
@@ -59,6 +62,11 @@ pub(crate) fn shown(key: &[u8]) -> String {
 /// Formats a number of keys, as in `1 key` or `2,000 keys`.
 pub(crate) fn keys(count: u64) -> String {
     format!("{} {}", grouped(count), if count == 1 { "key" } else { "keys" })
+}
+
+/// Prints a line about the progress. The work continues even if standard output is closed.
+pub(crate) fn say(line: &str) {
+    let _ = writeln!(io::stdout(), "{line}");
 }
 
 #[cfg(test)]

@@ -8,11 +8,10 @@
 mod steps;
 mod survey;
 
-use crate::cli::{RebalanceOptions, ScaleOptions, ScalePhase};
-use crate::rebalance;
-use crate::remote::{self, call};
+use crate::cli::{PlannedNode, RebalanceOptions, ScaleOptions, ScalePhase};
+use crate::remote::{self, call, say};
+use crate::{leave, rebalance};
 use std::error::Error;
-use std::io::{self, Write};
 use std::thread;
 use std::time::{Duration, Instant};
 use steps::{ScaleRefusal, ScaleStep};
@@ -38,14 +37,36 @@ pub enum ScaleError {
 /// Fails if the change would make keys unavailable, or if the timeout passes. Moves that were
 /// requested continue.
 pub fn run(options: &ScaleOptions) -> Result<(), ScaleError> {
+    match &options.phase {
+        ScalePhase::Prepare { from } => take_steps(options).inspect_err(|_| keep(options, from)),
+        ScalePhase::Finish { .. } => {
+            // An upgrade that was rolled back may have prepared these nodes to leave.
+            keep(options, &options.to);
+            take_steps(options)
+        }
+    }
+}
+
+/// Lets those of the nodes that are leaving take their part again.
+fn keep(options: &ScaleOptions, nodes: &[PlannedNode]) {
+    for report in Survey::of(nodes, &options.login).reports.iter().filter(|it| it.is_leaving) {
+        leave::stay(&login_at(&options.login, &report.address));
+    }
+}
+
+fn take_steps(options: &ScaleOptions) -> Result<(), ScaleError> {
     let began = Instant::now();
     let (mut reported, mut reported_at) = (String::new(), began);
     let mut was_spread = false;
     loop {
         let awaited = match next_step(options, &mut was_spread)? {
-            ScaleStep::Done => {
-                say("The cluster is ready for these nodes");
-                return Ok(());
+            ScaleStep::Done => break,
+            ScaleStep::HandOver(addresses) => {
+                let left = || options.timeout.saturating_sub(began.elapsed());
+                match addresses.iter().try_for_each(|it| hand_over(options, it, left())) {
+                    Ok(()) => break,
+                    failed => outcome("the nodes that go to hand over", failed),
+                }
             }
             ScaleStep::Wait(awaited) => awaited,
             ScaleStep::Rebalance { through, drained } => {
@@ -67,6 +88,8 @@ pub fn run(options: &ScaleOptions) -> Result<(), ScaleError> {
         }
         thread::sleep(POLL_INTERVAL);
     }
+    say("The cluster is ready for these nodes");
+    Ok(())
 }
 
 fn next_step(options: &ScaleOptions, was_spread: &mut bool) -> Result<ScaleStep, ScaleRefusal> {
@@ -102,13 +125,14 @@ fn rebalance(
     Ok(rebalance::run(&RebalanceOptions { login, weights, dry_run: false })?)
 }
 
+fn hand_over(options: &ScaleOptions, address: &str, time: Duration) -> Result<(), Box<dyn Error>> {
+    let mut client = remote::connect(&login_at(&options.login, address))?;
+    let stays = |address: &str| options.to.iter().any(|node| node.address == address);
+    Ok(leave::hand_over(&mut client, stays, time)?)
+}
+
 fn remove(options: &ScaleOptions, through: &str, node: &str) -> Result<(), Box<dyn Error>> {
     let mut client = remote::connect(&login_at(&options.login, through))?;
     call(&mut client, &[b"CLUSTER", b"FORGET", node.as_bytes()])?;
     Ok(())
-}
-
-fn say(line: &str) {
-    // The work continues even if standard output is closed.
-    let _ = writeln!(io::stdout(), "{line}");
 }

@@ -5,9 +5,6 @@ use crate::cli::PlannedNode;
 use headcount_base::glob;
 use thiserror::Error;
 
-/// Maximum lag of a node that stays. A node that stops has only seconds to send it the rest.
-const LAG_MAX_MS: u64 = 1_000;
-
 /// The next thing to do. `through` is the address of the node that is to be asked.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum ScaleStep {
@@ -18,6 +15,8 @@ pub(crate) enum ScaleStep {
         through: String,
         drained: Vec<String>,
     },
+    /// The nodes at these addresses have to hand over, which is the last step before they stop.
+    HandOver(Vec<String>),
     Remove {
         through: String,
         node: String,
@@ -29,8 +28,8 @@ pub(crate) enum ScaleStep {
 #[derive(Debug, Error, PartialEq, Eq)]
 pub enum ScaleRefusal {
     #[error(
-        "The node at {0} is a voter of linearizable keys, which could lose their quorum without it. \
-         Run CLUSTER VOTER REMOVE {0}, and try again"
+        "The node at {0} is a voter of linearizable keys, and cannot be asked to hand its vote over. \
+         Start it, or run CLUSTER VOTER REMOVE {0}, and try again"
     )]
     Voter(String),
     #[error(
@@ -41,7 +40,7 @@ pub enum ScaleRefusal {
 }
 
 /// Returns the next step after which the nodes of `from` that are not in `to` can stop. Fails if
-/// one of them is a voter, or if the keys of another group would be given up.
+/// one of them is a voter and is down, or if the keys of another group would be given up.
 pub(crate) fn prepare(
     survey: &Survey,
     from: &[PlannedNode],
@@ -51,13 +50,15 @@ pub(crate) fn prepare(
         return Ok(await_answer(survey));
     }
     let leaving: Vec<&PlannedNode> = from.iter().filter(|node| !to.contains(node)).collect();
-    leaving.iter().try_for_each(|node| refuse_voter(survey, &node.address))?;
+    let (up, down): (Vec<String>, Vec<String>) =
+        leaving.iter().map(|it| it.address.clone()).partition(|it| survey.report_at(it).is_some());
+    down.iter().try_for_each(|address| refuse_voter(survey, address))?;
     let (shrinking, closing): (Vec<&PlannedNode>, Vec<&PlannedNode>) =
         leaving.into_iter().partition(|node| has_group(to, &node.group));
     let step = drain(survey, &closing)?
-        .or_else(|| closing.iter().find_map(|node| await_empty(survey, node)))
-        .or_else(|| shrinking.iter().find_map(|node| await_copy(survey, node, to)));
-    Ok(step.unwrap_or(ScaleStep::Done))
+        .or_else(|| closing.iter().find_map(|node| await_report(survey, &node.address)))
+        .or_else(|| shrinking.iter().find_map(|node| await_copy(survey, &node.group, to)));
+    Ok(step.unwrap_or(ScaleStep::HandOver(up)))
 }
 
 /// Returns the next step after which the members that match `among` are those of `to`, and all of
@@ -118,29 +119,20 @@ fn drain(survey: &Survey, closing: &[&PlannedNode]) -> Result<Option<ScaleStep>,
     await_moves(survey).map_or_else(|| rebalance(report, drained), Ok).map(Some)
 }
 
-/// Waits until a node of a drained group has dropped its keys. Otherwise its disk would keep copies
-/// that come back with the node, although they may have been deleted by then.
-fn await_empty(survey: &Survey, node: &PlannedNode) -> Option<ScaleStep> {
-    let address = &node.address;
-    let may_have_keys = match survey.report_at(address) {
-        Some(report) => report.has_keys || report.is_moving,
-        None => survey.peers().any(|peer| peer.address == *address && peer.is_connected),
-    };
-    may_have_keys
-        .then(|| ScaleStep::Wait(format!("the node at {address} to drop the keys that moved")))
+/// Waits for a node of a drained group that runs but gives no report. Its disk may still have keys,
+/// which it drops before it hands over.
+fn await_report(survey: &Survey, address: &str) -> Option<ScaleStep> {
+    let runs = survey.peers().any(|peer| peer.address == address && peer.is_connected);
+    (runs && survey.report_at(address).is_none())
+        .then(|| ScaleStep::Wait(format!("the node at {address} to answer")))
 }
 
-/// Waits until a node that stays in the group of `leaving` serves clients and has its writes.
-fn await_copy(survey: &Survey, leaving: &PlannedNode, to: &[PlannedNode]) -> Option<ScaleStep> {
-    survey.showing_slots_of(&leaving.group)?;
-    let is_in_step = |staying: &NodeReport| {
-        let is_it = |peer: &SurveyedPeer| peer.address == staying.address && peer.is_reached;
-        survey.report_at(&leaving.address).is_none_or(|report| {
-            report.peers.iter().any(|peer| is_it(peer) && peer.lag_ms <= LAG_MAX_MS)
-        })
-    };
-    let has_copy = serving(survey, to, &leaving.group).any(is_in_step);
-    (!has_copy).then(|| await_keys_in(&leaving.group))
+/// Waits until a node that stays in a group with slots serves clients.
+fn await_copy(survey: &Survey, group: &str, to: &[PlannedNode]) -> Option<ScaleStep> {
+    let lacks_copy =
+        survey.showing_slots_of(group).is_some() && serving(survey, to, group).next().is_none();
+    lacks_copy
+        .then(|| ScaleStep::Wait(format!("a node that stays in group '{group}' and has its keys")))
 }
 
 /// Returns the reports of those nodes of a group that are to run and serve clients.
@@ -153,11 +145,7 @@ fn serving<'s>(
     nodes.filter_map(|node| survey.report_at(&node.address))
 }
 
-fn await_keys_in(group: &str) -> ScaleStep {
-    ScaleStep::Wait(format!("a node that stays in group '{group}' and has its keys"))
-}
-
-/// Removes a member once it has stopped. A node that was removed while it runs would rejoin.
+/// Removes a member that has stopped without leaving. One that still runs may yet leave by itself.
 fn remove(
     survey: &Survey,
     report: &NodeReport,
@@ -168,14 +156,11 @@ fn remove(
     if survey.peers().any(|peer| peer.node == *node && peer.is_connected) {
         return ScaleStep::Wait(format!("node {node} at {address} to end"));
     }
-    if survey.showing_slots_of(group).is_some() && serving(survey, to, group).next().is_none() {
-        return await_keys_in(group);
-    }
-    ScaleStep::Remove {
+    await_copy(survey, group, to).unwrap_or_else(|| ScaleStep::Remove {
         through: report.address.clone(),
         node: node.clone(),
         address: address.clone(),
-    }
+    })
 }
 
 /// Spreads the slots if a group has none. Otherwise they stay, also if their shares were chosen by

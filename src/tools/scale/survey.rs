@@ -1,9 +1,7 @@
 //! Asks nodes how they see their cluster.
 
 use crate::cli::{Login, PlannedNode, ServerAddress};
-use crate::remote::{self, RemoteError, ask, bulk_strings, call, unexpected};
-use headcount_client::Reply;
-use headcount_resp::KnownError;
+use crate::remote::{self, RemoteError, call_for_text, voters};
 use headcount_resp::info_text::{field, numbered, part};
 use std::thread;
 
@@ -17,7 +15,6 @@ pub(crate) struct SurveyedPeer {
     pub(crate) is_reached: bool,
     /// Whether any connection with the member is open.
     pub(crate) is_connected: bool,
-    pub(crate) lag_ms: u64,
 }
 
 /// A group, as one node sees it.
@@ -34,7 +31,7 @@ pub(crate) struct SurveyedGroup {
 pub(crate) struct NodeReport {
     /// The address under which the node was asked.
     pub(crate) address: String,
-    pub(crate) has_keys: bool,
+    pub(crate) is_leaving: bool,
     pub(crate) is_moving: bool,
     pub(crate) moves_wait_for: String,
     pub(crate) peers: Vec<SurveyedPeer>,
@@ -97,31 +94,17 @@ pub(crate) fn login_at(login: &Login, address: &str) -> Login {
 
 fn report_of(address: &str, login: &Login) -> Result<NodeReport, RemoteError> {
     let mut client = remote::connect(&login_at(login, address))?;
-    let info = match call(&mut client, &[b"INFO", b"replication", b"keyspace"])? {
-        Reply::Bulk(text) => String::from_utf8_lossy(&text).into_owned(),
-        other => return Err(unexpected(&other)),
-    };
-    let voters = match ask(&mut client, &[b"CLUSTER", b"VOTER", b"LIST"])? {
-        Reply::Array(voters) => voters.into_iter().filter_map(voter_address).collect(),
-        Reply::Error(text) if KnownError::NoLinearizableKeys.matches(&text) => Vec::new(),
-        other => return Err(unexpected(&other)),
-    };
+    let info = call_for_text(&mut client, &[b"INFO", b"replication"])?;
+    let voters = voters(&mut client)?.into_iter().map(|voter| voter.address).collect();
     Ok(NodeReport {
         address: address.to_owned(),
-        has_keys: numbered(&info, "db").next().is_some(),
+        is_leaving: field(&info, "leaving") == "1",
         is_moving: field(&info, "slots_moving") != "0",
         moves_wait_for: field(&info, "moves_wait_for").to_owned(),
         peers: numbered(&info, "peer").map(member).collect(),
         groups: numbered(&info, "group").map(group).collect(),
         voters,
     })
-}
-
-fn voter_address(voter: Reply) -> Option<String> {
-    let Reply::Array(parts) = voter else { return None };
-    let parts = bulk_strings(parts);
-    let pair = parts.chunks_exact(2).find(|pair| pair[0] == b"address")?;
-    Some(String::from_utf8_lossy(&pair[1]).into_owned())
 }
 
 fn member(line: &str) -> SurveyedPeer {
@@ -131,7 +114,6 @@ fn member(line: &str) -> SurveyedPeer {
         group: part(line, "group").to_owned(),
         is_reached: part(line, "health") == "alive" && part(line, "link") == "up",
         is_connected: part(line, "link") != "down",
-        lag_ms: part(line, "lag_ms").parse().unwrap_or(u64::MAX),
     }
 }
 

@@ -1,9 +1,9 @@
-//! Changes the members and the slot map for an operator: CLUSTER MEET, FORGET, RESET, moves of key
-//! slots, and the shutdown.
+//! Changes the members and the slot map for an operator: CLUSTER MEET, FORGET, LEAVE, RESET, moves
+//! of key slots, and the shutdown.
 
 use crate::caller::Now;
-use crate::engine::Departure;
 use crate::engine::ReplicationEngine;
+use crate::engine::{Departure, LeaveRefusal, LeaveWait};
 use crate::groups::HandingOver;
 use crate::wire::MemberState;
 use crate::wire::message::ControlMessage;
@@ -49,12 +49,52 @@ impl Administration<'_> {
             && self.engine.remove_member(node, MemberState::Removed, "is removed")
     }
 
+    /// Whether the group of a member would lack the majority of `primary-quorum` without it.
+    pub fn is_needed_for_majority(&self, node: NodeId) -> bool {
+        self.engine.majority_depends_on(node)
+    }
+
+    /// Begins or continues CLUSTER LEAVE. Returns what this node has yet to hand over, if anything.
+    ///
+    /// # Errors
+    /// The node's group would lose its keys or its majority. Nothing has changed.
+    pub fn prepare_to_leave(
+        &mut self,
+        keyspace: &Keyspace,
+        now: Now,
+    ) -> Result<Option<LeaveWait>, LeaveRefusal> {
+        self.engine.begin_leaving(keyspace, now)
+    }
+
+    /// Undoes [`Administration::prepare_to_leave`].
+    pub fn stay(&mut self, now: Now) {
+        self.engine.roles.leaving = None;
+        self.engine.review_soon(now);
+    }
+
+    /// Calls [`Administration::leave`] at a shutdown, if this node was prepared for that and
+    /// nothing depends on it any more.
+    pub fn leave_if_prepared(&mut self, keyspace: &Keyspace, now: Now) {
+        if self.engine.roles.leaving.is_none() {
+            return;
+        }
+        self.engine.drain(keyspace, now);
+        if self.engine.has_handed_over(keyspace) {
+            tracing::warn!("This node has left the cluster");
+            self.engine.request_syncs();
+            self.leave(keyspace, now);
+        } else {
+            tracing::warn!("This node stays a member: it has not handed everything over");
+        }
+    }
+
     /// Begins CLUSTER RESET on a node without keys. The node leaves the cluster and, a moment
     /// later, clears its membership view. With `hard` it also takes a new node id.
     pub fn reset(&mut self, keyspace: &Keyspace, hard: bool, now: Now) {
         // The last batch is read before `leave` drains. Undrained writes may have come after the
         // command found the node empty, and must survive the reset.
         let (due_ms, since) = (now.mono_ms + FAREWELL_MS, self.engine.outbound.batch_log().last());
+        self.stay(now);
         self.engine.departure = Some(Departure::Reset { due_ms, hard, since });
         self.leave(keyspace, now);
     }

@@ -16,7 +16,6 @@ fn survey(up: &str, down: &str, owners: &str, asked: &[PlannedNode]) -> Survey {
         group: group.clone(),
         is_reached: up.contains(address),
         is_connected: up.contains(address),
-        lag_ms: 0,
     };
     let group = |name: &str| SurveyedGroup {
         name: name.to_owned(),
@@ -25,7 +24,6 @@ fn survey(up: &str, down: &str, owners: &str, asked: &[PlannedNode]) -> Survey {
     };
     let report = |own: &PlannedNode| NodeReport {
         address: own.address.clone(),
-        has_keys: owners.contains(&own.group),
         peers: members.iter().filter(|node| *node != own).map(member).collect(),
         groups: ["m", "b", "c"].map(group).into(),
         ..NodeReport::default()
@@ -43,8 +41,12 @@ fn rebalancing(drained: &[&str]) -> Result<ScaleStep, ScaleRefusal> {
     Ok(ScaleStep::Rebalance { through: "m0".to_owned(), drained })
 }
 
+fn handing_over(addresses: &str) -> Result<ScaleStep, ScaleRefusal> {
+    Ok(ScaleStep::HandOver(addresses.split_whitespace().map(str::to_owned).collect()))
+}
+
 #[test]
-fn a_group_that_goes_is_drained_and_drops_its_keys() {
+fn a_group_that_goes_is_drained_before_its_nodes_hand_over() {
     let (from, to) = (planned("m0 b0 b1 c0"), planned("m0 c0"));
     let step = |up, down, owners| prepare(&survey(up, down, owners, &from), &from, &to);
     assert_eq!(step("", "", ""), wait("a node that answers. Refused"));
@@ -54,12 +56,10 @@ fn a_group_that_goes_is_drained_and_drops_its_keys() {
     );
     assert_eq!(step("m0 b0 b1 c0", "", "mbc"), rebalancing(&["b"]));
     let mut drained = survey("m0 b0 b1 c0", "", "mc", &from);
-    drained.reports[2].has_keys = true;
-    assert_eq!(prepare(&drained, &from, &to), wait("the node at b1 to drop the keys that moved"));
     drained.reports.remove(2);
-    assert_eq!(prepare(&drained, &from, &to), wait("the node at b1 to drop the keys that moved"));
-    assert_eq!(step("m0 b0 b1 c0", "", "mc"), Ok(ScaleStep::Done));
-    assert_eq!(step("m0 c0", "", "mc"), Ok(ScaleStep::Done), "the group has never started");
+    assert_eq!(prepare(&drained, &from, &to), wait("the node at b1 to answer"));
+    assert_eq!(step("m0 b0 b1 c0", "", "mc"), handing_over("b0 b1"));
+    assert_eq!(step("m0 c0", "", "mc"), handing_over(""), "the group has never started");
 }
 
 #[test]
@@ -68,14 +68,11 @@ fn a_group_shrinks_only_to_nodes_that_have_its_keys() {
     let step = |up, down| prepare(&survey(up, down, "m", &from), &from, &to);
     let waiting = wait("a node that stays in group 'm' and has its keys");
     assert_eq!(step("m1 m2", "m0"), waiting);
-    let mut lagging = survey("m0 m1 m2", "", "m", &from);
-    lagging.reports[2].peers[0].lag_ms = 5_000;
-    assert_eq!(prepare(&lagging, &from, &to), waiting);
-    assert_eq!(step("m0 m1", "m2"), Ok(ScaleStep::Done));
+    assert_eq!(step("m0 m1", "m2"), handing_over("m1"));
 }
 
 #[test]
-fn a_voter_neither_stops_nor_is_removed() {
+fn a_voter_that_is_down_is_not_given_up() {
     let (from, to) = (planned("m0 m1"), planned("m0"));
     let mut survey = survey("m0", "m1", "m", &from);
     survey.reports[0].voters = vec!["m0".to_owned(), "m1".to_owned()];

@@ -1,0 +1,140 @@
+//! `headcount leave`: takes a running node out of its cluster.
+//!
+//! The node itself judges whether it may leave, and hands over its data, its role and its vote for
+//! the primary (CLUSTER LEAVE). This module passes on its vote on linearizable keys, shuts it down,
+//! and asks the other nodes whether it is gone. `headcount scale` leaves the shutdown to the
+//! orchestrator.
+
+mod vote;
+
+use crate::cli::{LeaveOptions, Login, ServerAddress};
+use crate::remote::{self, RemoteError, ask, call, call_for_text, say};
+use headcount_client::{Client, Reply};
+use headcount_resp::KnownError;
+use headcount_resp::info_text::{field, numbered, part};
+use std::thread;
+use std::time::{Duration, Instant};
+use thiserror::Error;
+use vote::VoteTransfer;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// How long a node may take to shut down, and the others to hear of it.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Why the node has not left. The text is shown to the user.
+#[derive(Debug, Error)]
+pub enum LeaveError {
+    #[error(transparent)]
+    Remote(#[from] RemoteError),
+    #[error("The node cannot give up its vote on linearizable keys: {0}")]
+    Vote(String),
+    #[error("Gave up waiting for {0}. The node stays in the cluster")]
+    Timeout(String),
+    #[error(
+        "Node {0} has shut down, but is still a member, and may have writes that the others lack. \
+         Start it, and run this again"
+    )]
+    StillMember(String),
+    #[error(
+        "Node {0} has shut down, but no other node can be asked whether it has left. Keep its \
+         `dir` until `headcount status` on another node no longer lists it"
+    )]
+    Unconfirmed(String),
+}
+
+/// Runs `headcount leave`, and returns once the node has ended its membership.
+///
+/// # Errors
+/// Fails if a group would lose its keys or its majority, or if the timeout passes. The node then
+/// goes on as a member.
+pub fn run(options: &LeaveOptions) -> Result<(), LeaveError> {
+    let LeaveOptions { login, timeout } = options;
+    let mut client = remote::connect(login)?;
+    let node = field(&replication_info(&mut client)?, "node_id").to_owned();
+    let others = other_nodes(&mut client, login)?;
+    hand_over(&mut client, |_| true, *timeout)
+        .and_then(|()| shut_down(&mut client))
+        .inspect_err(|_| stay(login))?;
+    await_removal(&node, others)?;
+    say(&format!("Node {node} has left the cluster and shuts down. Its `dir` may be deleted"));
+    Ok(())
+}
+
+/// Waits until the next shutdown of a node will take it out of the cluster. Its vote on
+/// linearizable keys goes to a node whose address `stays` accepts. After an error the node may
+/// still be leaving, until [`stay`] is called.
+pub(crate) fn hand_over(
+    client: &mut Client,
+    stays: impl Fn(&str) -> bool,
+    timeout: Duration,
+) -> Result<(), LeaveError> {
+    let (began, mut vote, mut reported) = (Instant::now(), VoteTransfer::default(), String::new());
+    loop {
+        let awaited = match ask(client, &[b"CLUSTER", b"LEAVE"])? {
+            Reply::Error(text) if KnownError::LeaveWaits.matches(&text) => {
+                String::from_utf8_lossy(&text).replace(KnownError::LeaveWaits.text(), "")
+            }
+            error @ Reply::Error(_) => return Err(remote::unexpected(&error).into()),
+            _ => return Ok(()),
+        };
+        if began.elapsed() > timeout {
+            return Err(LeaveError::Timeout(awaited));
+        }
+        if !vote.advance(client, &stays)? && awaited != reported {
+            say(&format!("Waiting for {awaited}"));
+            reported = awaited;
+        }
+        thread::sleep(POLL_INTERVAL);
+    }
+}
+
+/// Lets a node that is leaving take its part again. One that cannot be reached does so when it
+/// restarts.
+pub(crate) fn stay(login: &Login) {
+    let _ =
+        remote::connect(login).and_then(|mut it| call(&mut it, &[b"CLUSTER", b"LEAVE", b"ABORT"]));
+}
+
+fn shut_down(client: &mut Client) -> Result<(), LeaveError> {
+    match call(client, &[b"SHUTDOWN"]) {
+        // A node that shuts down closes the connection without a reply.
+        Ok(_) | Err(RemoteError::Broken(_)) => Ok(()),
+        Err(error) => Err(error.into()),
+    }
+}
+
+fn replication_info(client: &mut Client) -> Result<String, RemoteError> {
+    call_for_text(client, &[b"INFO", b"replication"])
+}
+
+/// Returns the logins for the connected peers of a node.
+fn other_nodes(client: &mut Client, login: &Login) -> Result<Vec<Login>, RemoteError> {
+    let login_of = |line: &str| {
+        let (host, port) = line.split([' ', '@']).nth(1)?.rsplit_once(':')?;
+        let (host, port) = (host.trim_matches(['[', ']']).to_owned(), port.parse().ok()?);
+        Some(Login { target: ServerAddress::Tcp { host, port }, ..login.clone() })
+    };
+    let nodes = call_for_text(client, &[b"CLUSTER", b"NODES"])?;
+    let peers = nodes.lines().filter(|it| !it.contains("myself") && it.contains(" connected"));
+    Ok(peers.filter_map(login_of).collect())
+}
+
+/// Waits until one of the `others` no longer has the node as a member.
+fn await_removal(node: &str, mut others: Vec<Login>) -> Result<(), LeaveError> {
+    let began = Instant::now();
+    while let Some(other) = others.last() {
+        match remote::connect_for_info(other).and_then(|mut it| replication_info(&mut it)) {
+            // Behind NAT, the address of a peer may lead to the node itself.
+            Ok(info) if !["", node].contains(&field(&info, "node_id")) => {
+                if numbered(&info, "peer").all(|peer| part(peer, "node") != node) {
+                    return Ok(());
+                } else if began.elapsed() > SHUTDOWN_TIMEOUT {
+                    return Err(LeaveError::StillMember(node.to_owned()));
+                }
+                thread::sleep(POLL_INTERVAL);
+            }
+            _ => drop(others.pop()),
+        }
+    }
+    Err(LeaveError::Unconfirmed(node.to_owned()))
+}
