@@ -92,6 +92,12 @@ impl SlotAssignment {
         };
         SlotAssignment { phase, ..self.clone() }
     }
+
+    /// Returns the assignment that ends this move, and leaves the slot with its old group.
+    fn abandoned(&self) -> SlotAssignment {
+        let (turn, to) = (self.turn.saturating_add(1), self.from.clone());
+        SlotAssignment { turn, phase: SlotPhase::Done, to, ..self.clone() }
+    }
 }
 
 /// Consecutive slots with the same assignment.
@@ -292,8 +298,17 @@ impl SlotMap {
     /// Advances all moves to their next phase. Call this once all members have finished the current
     /// step.
     pub fn step(&mut self) {
-        let assignments =
-            self.assignments.iter().map(|(start, assignment)| (*start, assignment.stepped()));
+        self.step_where(|_| true);
+    }
+
+    /// As [`SlotMap::step`], but abandons the moves to groups that no longer have a member. Nobody
+    /// would have their keys, and a move that waited would hold up all garbage collection.
+    pub(crate) fn step_where(&mut self, has_member: impl Fn(&str) -> bool) {
+        let next = |it: &SlotAssignment| match it.is_moving() && !has_member(&it.to) {
+            true => it.abandoned(),
+            false => it.stepped(),
+        };
+        let assignments = self.assignments.iter().map(|(start, it)| (*start, next(it)));
         self.set_assignments(assignments.collect());
     }
 
@@ -396,6 +411,21 @@ mod tests {
         assert_eq!(map.assign(&set([1]), "main", by(1, 2)), Ok(1));
         assert_eq!((map.assignment(1).from(), map.assignment(1).to()), ("main", "main"));
         assert!(!map.assignment(1).is_kept_by("b"));
+    }
+
+    #[test]
+    fn a_move_to_a_group_without_members_ends_in_either_phase() {
+        for steps in 0..2 {
+            let mut map = SlotMap::default();
+            map.assign(&set([1]), "b", by(1, 1)).expect("a move");
+            map.assign(&set([2]), "c", by(1, 1)).expect("a move");
+            (0..steps).for_each(|_| map.step());
+            let mut peer = map.clone();
+            map.step_where(|group| group != "b");
+            assert!(peer.merge(&map) && peer == map);
+            assert!(!map.assignment(1).is_moving());
+            assert_eq!([1, 2].map(|slot| map.assignment(slot).owner()), ["main", "c"]);
+        }
     }
 
     #[test]

@@ -179,9 +179,9 @@ fn a_move_waits_for_a_node_that_was_killed() {
     assert_eq!(keys(&cluster, 1), 20);
 }
 
-/// Otherwise the old group would drop the keys, and nobody would have them.
+/// Nobody would have the keys if the move went on, and nothing is collected while it waits.
 #[test]
-fn a_move_waits_if_the_new_group_has_lost_all_nodes() {
+fn a_move_ends_if_the_new_group_has_lost_all_nodes() {
     let mut cluster = start(&["main", "b"]);
     tell(&mut cluster.connect(0), &["SET key value"]);
     let lost = id_of(&cluster, 1);
@@ -189,14 +189,10 @@ fn a_move_waits_if_the_new_group_has_lost_all_nodes() {
     let mut client = cluster.connect(0);
     tell(&mut client, &[&format!("CLUSTER MIGRATESLOTS SLOTSRANGE 0 16383 NODE {lost}")]);
     tell(&mut client, &[&format!("CLUSTER FORGET {lost}")]);
-    let waits = |client: &mut Connection| -> bool {
-        ask::<String>(client, "INFO replication").contains("moves_wait_for:a node of group 'b'")
-    };
-    eventually("the move waits", || waits(&mut client));
-    assert_eq!(ask::<String>(&mut client, "GET key"), "value");
-    tell(&mut client, &["CLUSTER CANCELSLOTMIGRATIONS"]);
-    eventually("the move has ended", || {
-        ask::<String>(&mut client, "INFO replication").contains("slots_moving:0")
+    tell(&mut client, &["SET session ann", "DEL session"]);
+    eventually("the move has ended, and tombstones are collected", || {
+        let is_zero = |field| cluster.server(0).info(field).as_deref() == Some("0");
+        is_zero("slots_moving") && is_zero("tombstones_waiting")
     });
     assert_eq!(ask::<String>(&mut client, "GET key"), "value");
 }

@@ -158,9 +158,6 @@ fn stalled_move(facts: &Facts, _: &Rises) -> Option<Problem> {
             "A move needs every node. Start those that are away, or remove those that are gone for \
              good by CLUSTER FORGET. It then goes on by itself.",
         ),
-        Stall::NoNode(group) => problem
-            .advice(format!("Start a node with `cluster-group {group}`, or cancel the move:"))
-            .command("CLUSTER CANCELSLOTMIGRATIONS"),
         Stall::Idle { since_ms, .. } => problem
             .advice("Look for a failing disk or a blocked connection there. This lists all that it waits for:")
             .command("CLUSTER GETSLOTMIGRATIONS")
@@ -270,7 +267,5 @@ mod tests {
         assert_eq!(effect(|_| {}), None);
         let away = effect(|peers| peers[2] = down(3)).expect("a problem");
         assert!(away.starts_with("It waits for 10.0.0.3:8001 (00000003)."), "{away}");
-        let no_node = effect(|peers| peers.retain(|it| it.group != "b")).expect("a problem");
-        assert!(no_node.starts_with("It waits for a node of group 'b'."), "{no_node}");
     }
 }

@@ -56,8 +56,6 @@ pub enum MovePhase {
 pub(crate) enum Stall {
     /// These members do not answer.
     Away(Vec<String>),
-    /// This group is to get slots, and has no node.
-    NoNode(String),
     /// Nothing has happened since this time, although all members answer.
     Idle { since_ms: UnixMs, waits_for: String },
 }
@@ -67,7 +65,6 @@ impl Stall {
     pub(crate) fn cause(&self) -> String {
         match self {
             Stall::Away(nodes) => nodes.join(", "),
-            Stall::NoNode(group) => format!("a node of group '{group}'"),
             Stall::Idle { waits_for, .. } => waits_for.clone(),
         }
     }
@@ -113,9 +110,6 @@ impl Tracker {
         let away: Vec<String> = away.map(name).collect();
         if position != self.position || !away.is_empty() {
             (self.position, self.advanced_ms) = (position, facts.now_ms);
-        }
-        if let Some(it) = moves.iter().find(|it| reports(facts, status, &it.to).next().is_none()) {
-            return Some(Stall::NoNode(it.to.clone()));
         }
         if !away.is_empty() {
             return Some(Stall::Away(away));

@@ -343,11 +343,12 @@ impl Moves {
             return;
         }
         effects.push(MoveEffect::RecordInSyncReplicas);
-        if empty_target_group(facts).is_some() {
-            // Nobody would have the keys once the old group has dropped them.
-        } else if facts.slot_map().is_moving() {
+        if facts.slot_map().is_moving() {
             let mut next = facts.slot_map().clone();
-            next.step();
+            next.step_where(|group| {
+                facts.settings().group == group
+                    || facts.others().any(|node| facts.slot_map().group_of(node) == group)
+            });
             effects.push(MoveEffect::ChangeSlotMap(next));
         } else if let Some(kept) = self.division.as_ref().map(Division::kept) {
             let foreign = kept.others();
@@ -473,17 +474,4 @@ impl Moves {
         }
         effect
     }
-}
-
-/// Returns a group that slots are moving to and that has no member. All of its nodes may have been
-/// removed since the move was requested.
-fn empty_target_group(facts: &impl MoveFacts) -> Option<&str> {
-    let slot_map = facts.slot_map();
-    let has_node = |group: &str| {
-        facts.settings().group == group
-            || facts.others().any(|node| slot_map.group_of(node) == group)
-    };
-    let moving =
-        slot_map.ranges().map(|range| range.assignment).filter(|assignment| assignment.is_moving());
-    moving.map(SlotAssignment::to).find(|group| !has_node(group))
 }

@@ -36,6 +36,11 @@ pub enum RebalanceError {
          Restore it or give it up first: see docs/operate/recovery.md#the-problem-data-lost"
     )]
     DataLost(String),
+    #[error(
+        "Not all slots have reached group '{0}': their move was cancelled, or the group has lost \
+         its nodes. Their keys are where they were"
+    )]
+    NotMoved(String),
     #[error("Cannot write the output: {0}")]
     Output(#[from] io::Error),
 }
@@ -78,7 +83,25 @@ pub fn run(options: &RebalanceOptions) -> Result<(), RebalanceError> {
     let words: Vec<&[u8]> = words.iter().map(String::as_bytes).collect();
     call(&mut client, &words)?;
     await_moves(&mut client, &options.login)?;
+    check_arrival(&groups, &transfers, &read(&mut client, &options.login)?.groups)?;
     Ok(writeln!(io::stdout(), "All keys have moved")?)
+}
+
+/// Fails unless each transfer between the groups `before` has reached its group.
+fn check_arrival(
+    before: &[GroupSlots],
+    transfers: &[SlotTransfer],
+    after: &[GroupSlots],
+) -> Result<(), RebalanceError> {
+    for SlotTransfer { to, slots, .. } in transfers {
+        let name = &before[*to].name;
+        let has_all =
+            |it: &GroupSlots| slots.iter().all(|slot| it.slots.binary_search(slot).is_ok());
+        if !after.iter().any(|group| group.name == *name && has_all(group)) {
+            return Err(RebalanceError::NotMoved(name.clone()));
+        }
+    }
+    Ok(())
 }
 
 /// Returns the weight of each group. A group without nodes can only be drained.
@@ -203,6 +226,8 @@ mod tests {
         );
         let words = request(&groups, &transfers(&groups, &shares)).expect("a command");
         assert_eq!(words.join(" "), "CLUSTER MIGRATESLOTS SLOTSRANGE 8192 16383 NODE 00000002");
+        let stayed = check_arrival(&groups, &transfers(&groups, &shares), &groups);
+        assert!(matches!(stayed, Err(RebalanceError::NotMoved(group)) if group == "b"));
         let unknown = weights(&groups, &[("c".to_owned(), 1)]).expect_err("no such group");
         assert_eq!(unknown.to_string(), "There is no group 'c'. The groups are main, b");
         assert!(parse("role:master\r\n").is_none());

@@ -1,6 +1,6 @@
 //! Tells operators why slots do not move on.
 
-use super::{MoveFacts, MoveProgress, Moves, empty_target_group};
+use super::{MoveFacts, MoveProgress, Moves};
 use headcount_base::{MonoMs, NodeId};
 
 impl Moves {
@@ -8,9 +8,6 @@ impl Moves {
     pub(crate) fn waits_for(&self, facts: &impl MoveFacts) -> Vec<String> {
         if !facts.slot_map().is_moving() {
             return Vec::new();
-        }
-        if let Some(group) = empty_target_group(facts) {
-            return vec![format!("a node of group '{group}'")];
         }
         let mut awaited = Vec::new();
         let mut wait_for = |what: &str, is_done: &dyn Fn(NodeId) -> bool| {
