@@ -179,6 +179,23 @@ fn a_move_waits_for_a_node_that_was_killed() {
     assert_eq!(keys(&cluster, 1), 20);
 }
 
+/// With `appendfsync no`, a log is otherwise synced only after half a minute.
+#[test]
+fn a_move_asks_for_its_own_syncs() {
+    let cluster = start_with(&["main", "b"], &["--appendonly", "yes", "--appendfsync", "no"]);
+    let mut client = cluster.connect(0);
+    // Three moves have nine steps, and each step has a write to wait for.
+    let mut moves = [1, 0, 1].into_iter();
+    eventually("the slots have moved three times", || {
+        let _: i64 = ask(&mut client, "INCR views");
+        let is_idle = |node| cluster.server(node).info("slots_moving").as_deref() == Some("0");
+        let request = |node| format!("CLUSTER MIGRATESLOTS SLOTSRANGE 0 16383 NODE {}", node + 1);
+        is_idle(0)
+            && is_idle(1)
+            && moves.next().map(|node| tell(&mut client, &[&request(node)])).is_none()
+    });
+}
+
 /// Nobody would have the keys if the move went on, and nothing is collected while it waits.
 #[test]
 fn a_move_ends_if_the_new_group_has_lost_all_nodes() {

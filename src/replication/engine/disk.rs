@@ -8,6 +8,7 @@ use crate::rejoin::Rejoining;
 use crate::service::LocalData;
 use crate::settings::ReplicationSettings;
 use crate::versions::Versions;
+use crate::wire::Packet;
 use crate::wire::message::TrailingField;
 use headcount_base::{NodeId, is_planted};
 use headcount_store::Keyspace;
@@ -36,6 +37,17 @@ impl ReplicationEngine {
     pub(super) fn may_connect(&mut self) -> bool {
         self.identity.set_open(true);
         self.is_announced()
+    }
+
+    /// Has the disk thread sync all that this node has now, whatever `appendfsync` says.
+    pub(super) fn sync_log(&mut self) {
+        self.journal.iter_mut().for_each(|it| it.awaited_drain = self.progress.ticket());
+    }
+
+    /// Asks all peers to sync their logs once they have this node's batches.
+    pub(super) fn request_syncs(&mut self) {
+        let last = self.outbound.batch_log().last();
+        self.peers.send_to_all_after(last, &Packet::DiskRequest(()).to_frame());
     }
 
     pub(super) fn is_announced(&self) -> bool {

@@ -9,7 +9,7 @@ use super::ReplicationEngine;
 use crate::caller::Now;
 use crate::roster::RosterEntry;
 use crate::wire::vector::{covers, join};
-use crate::wire::{Condition, Packet, VersionVector};
+use crate::wire::{Condition, VersionVector};
 use headcount_base::NodeId;
 use headcount_store::Keyspace;
 use thiserror::Error;
@@ -76,12 +76,6 @@ impl ReplicationEngine {
             self.peers.get(node).is_some_and(|peer| self.lacks_none_upto(*node, peer) >= last)
         });
         self.leave_wait(keyspace, &successors, false).is_none()
-    }
-
-    /// Asks all peers to sync their logs once they have this node's batches.
-    pub(super) fn request_syncs(&mut self) {
-        let last = self.outbound.batch_log().last();
-        self.peers.send_to_all_after(last, &Packet::DiskRequest(()).to_frame());
     }
 
     fn keeps_slots(&self) -> bool {

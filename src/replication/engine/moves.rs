@@ -77,6 +77,9 @@ impl ReplicationEngine {
                     self.advance_moves(keyspace, now);
                 }
                 MoveEffect::Report => self.peers.report_to_all(),
+                MoveEffect::RequestSyncs if self.durability().logs_all() => self.request_syncs(),
+                MoveEffect::RequestSyncs => {}
+                MoveEffect::Sync => self.sync_log(),
                 MoveEffect::WithdrawStable => {
                     self.collector.withdraw_stable();
                     self.journal.iter_mut().for_each(Journal::withdraw_stable);
@@ -99,6 +102,7 @@ impl ReplicationEngine {
         }
         self.journal.iter_mut().for_each(|journal| journal.dropped_slots(slots));
         self.moves.note_dropped(had_keys, self.journal.as_ref().map(|it| it.total_taken() + 1));
+        self.sync_log();
         self.peers.report_to_all();
     }
 

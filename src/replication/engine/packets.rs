@@ -36,7 +36,7 @@ impl ReplicationEngine {
             }
             Packet::AckRequest(()) => self.receive_ack_request(node, now),
             Packet::DiskRequest(()) => {
-                self.journal.iter_mut().for_each(|it| it.awaited_drain = self.progress.ticket());
+                self.sync_log();
                 return Affected::AllPeers;
             }
             Packet::Standing(standing) => self.receive_standing(node, standing, now),

@@ -44,6 +44,10 @@ pub(crate) enum MoveEffect {
     Drain,
     /// Send version reports, because this node's progress has changed.
     Report,
+    /// Ask all members to sync their logs, which now have this node's batches.
+    RequestSyncs,
+    /// Sync this node's log, whatever `appendfsync` says.
+    Sync,
     /// Withdraw what was announced as causally stable: the fetched keys may have expired
     /// incarnations that are not.
     WithdrawStable,
@@ -266,7 +270,7 @@ impl Moves {
             && facts.others().all(|node| facts.has_batch(node, exchange.last_batch))
         {
             exchange.progress = MoveProgress::Delivered;
-            effects.push(MoveEffect::Report);
+            effects.extend([MoveEffect::Report, MoveEffect::RequestSyncs]);
         }
     }
 
@@ -315,6 +319,7 @@ impl Moves {
             && facts.others().all(|node| facts.has_compared(node, exchange.since_ms))
         {
             exchange.fetched_in = Some(facts.next_record_group());
+            effects.push(MoveEffect::Sync);
         }
         if exchange.fetched_in.is_some_and(|it| facts.is_exchange_durable(it, exchange.last_batch))
         {

@@ -87,7 +87,7 @@ packets! { 'p;
     Synced(SyncedMessage) = [0xf6; 5],
     /// Says that the sender has not heard the receiver for a while.
     Unheard(()) = [0xf5; 5],
-    /// Asks the receiver to sync its log at once, because a client of the sender waits (WAITAOF).
+    /// Asks the receiver to sync its log at once, because WAITAOF, a move or CLUSTER LEAVE waits.
     DiskRequest(()) = [0xf4; 5],
 }
 
