@@ -99,6 +99,27 @@ fn divided() -> Cluster {
 }
 
 #[test]
+fn keys_that_were_deleted_before_a_move_stay_deleted() {
+    let (cluster, backup) =
+        (groups::start(&["main", "b"]), tempfile::NamedTempFile::new().expect("a file"));
+    let client = &mut cluster.connect(0);
+    let _: () = ask(client, "MSET collected ann deleted bob kept eve");
+    run(cluster.server(0), "dump", Stdio::null(), backup.reopen().expect("a file").into());
+    assert_eq!(ask::<i64>(client, "DEL collected"), 1);
+    eventually("the tombstone is collected", || {
+        cluster.server(0).info("tombstones_waiting").as_deref() == Some("0")
+    });
+    assert_eq!(ask::<i64>(client, "DEL deleted"), 1);
+    groups::give(&cluster, (0, 16_383), 1);
+    let file = backup.reopen().expect("a file");
+    let output = try_run(cluster.server(1), &["restore"], file.into(), Stdio::piped());
+    let values: Vec<Option<String>> = ask(client, "MGET collected deleted kept");
+    assert_eq!(values, [None, None, Some("eve".to_owned())]);
+    let said = String::from_utf8_lossy(&output.stdout);
+    assert!(said.contains("deleted since the backup"), "{said}");
+}
+
+#[test]
 fn backups_and_exports_have_the_keys_of_all_groups() {
     let (cluster, folder) = (divided(), tempfile::TempDir::new().expect("a folder"));
     for (save, load) in [("dump", "restore"), ("export", "import")] {

@@ -454,9 +454,11 @@ impl ReplicationEngine {
             {
                 peer.sync.note_gap(batch_log, *last);
             }
-            if peer.reported(report, self.view.hash(), (me, self.versions.holds()), now) {
-                // From now on the member collects only with this node's consent, so later reports
-                // add nothing.
+            let is_first =
+                peer.reported(report, self.view.hash(), (me, self.versions.holds()), now);
+            // After its first report the member collects only with this node's consent. But this
+            // node's shards have no record of what was collected in the slots that its group gets.
+            if is_first || self.view.may_give_slots(node) {
                 self.collector.record().learn(&collected);
             }
         }

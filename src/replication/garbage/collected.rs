@@ -48,8 +48,8 @@ struct Inner {
     /// consent.
     is_known: bool,
     survivors: Survivors,
-    /// Upper bound of what other members had collected without this node's consent, and of what
-    /// this node had collected before it started.
+    /// Upper bound of what other members had collected without this node's consent or before they
+    /// gave it slots, and of what this node had collected before it started.
     floor: VersionVector,
     /// The join of `floor` and `gc_epochs`, which each version report has.
     all: VersionVector,

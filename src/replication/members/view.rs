@@ -87,6 +87,11 @@ impl MembershipView {
         self.own_group.contains(node)
     }
 
+    /// Whether a node is in another group, while slots are moving to the group of this one.
+    pub(crate) fn may_give_slots(&self, node: NodeId) -> bool {
+        !self.is_in_my_group(node) && self.slot_map.is_moving_to(self.slot_map.group_of(self.me))
+    }
+
     pub(crate) fn are_in_one_group(&self, one: NodeId, other: NodeId) -> bool {
         self.slot_map.group_of(one) == self.slot_map.group_of(other)
     }
