@@ -6,7 +6,7 @@
 
 use crate::caller::Now;
 use crate::wire::VersionVector;
-use headcount_base::{MonoMs, UnixMs};
+use headcount_base::{MonoMs, Replica, UnixMs};
 use headcount_crdt::{Fold, FoldStep, GcEpoch, RetiredWriters};
 use headcount_store::{FoldScan, Foldable, Keyspace};
 
@@ -35,6 +35,8 @@ pub(crate) struct Folding {
     pub(crate) is_paused: bool,
     /// When a lost group was restored (Unix ms), if that was recently.
     pub(crate) restored_ms: Option<UnixMs>,
+    /// The writers of the repeated commands of ONCE that this node remembers.
+    pub(crate) retried_writers: Vec<Replica>,
 }
 
 /// A scan of all keys, with the folds that it leads to.

@@ -5,6 +5,7 @@ mod billing;
 mod costs;
 mod counts;
 mod feeds;
+mod retries;
 mod voters;
 
 use crate::life::clock::Clock;

@@ -335,11 +335,12 @@ impl ReplicationEngine {
 
     /// Tells the store whether all members know short periods, and has it cancel and forget the
     /// commands that ONCE has run twice.
-    pub(super) fn review_tokens(&self, keyspace: &Keyspace, now: Now) {
+    pub(super) fn review_tokens(&mut self, keyspace: &Keyspace, now: Now) {
         let are_upgraded = self.peers.common_version() > ProtocolVersion::OLDEST;
         keyspace.tokens().set_peers_know_short_periods(are_upgraded);
         keyspace.retries().cancel_repeats(now.wall_ms.get());
         keyspace.retries().expire_repeats(|| self.data_age_ms(now), now.wall_ms.get());
+        self.folding.retried_writers = keyspace.retries().writers();
     }
 
     /// Replicates which commands ONCE has run twice, once this node knows in which epoch it writes.

@@ -8,7 +8,7 @@ use crate::journal::Journal;
 use crate::outbound::BatchAudience;
 use crate::peers::{Distance, PeerState};
 use crate::progress::Confirmed;
-use crate::wire::message::{EmptyStart, MoveProgress, SideReport, VersionReport};
+use crate::wire::message::{EmptyStart, MoveProgress, SideReport, TrailingField, VersionReport};
 use crate::wire::{ReportFrames, Service, VersionVector, vector};
 use headcount_base::{NodeId, UnixMs};
 use headcount_store::Keyspace;
@@ -204,6 +204,7 @@ impl ReplicationEngine {
             ended_fences: self.absence.ended_fences,
             departures: Box::new(self.departure_report()),
             omitted: Default::default(),
+            retried_writers: TrailingField(self.folding.retried_writers.clone()),
         }
     }
 

@@ -11,6 +11,7 @@ use headcount_base::{MonoMs, NodeId, Replica, is_planted};
 use headcount_crdt::RetiredWriters;
 use headcount_store::Keyspace;
 use rand::RngExt;
+use std::collections::BTreeSet;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// Folding a key takes about as long as collecting the garbage of this many.
@@ -83,18 +84,31 @@ impl ReplicationEngine {
         }
         let (current, view) = (self.current_writers(), self.view.hash());
         let removals = &self.view.departures.removals;
-        let facts = (view, &current, removals, self.versions.may().history_digest());
+        let retried = self.retried_writers(&current);
+        let facts = (view, &current, &retried, removals, self.versions.may().history_digest());
         if self.folding.is_due(xxh3_64(&postcard::to_stdvec(&facts).unwrap_or_default()), now) {
             self.versions.discard_inbound_besides(&current);
             // A backup may have brought writers of another cluster, which may still be running.
-            let is_retired =
-                |it: &Replica| !current.contains(it) && self.view.get(it.node_id()).is_some();
+            let is_retired = |it: &Replica| {
+                !current.contains(it)
+                    && !retried.contains(it)
+                    && self.view.get(it.node_id()).is_some()
+            };
             let all = || self.versions.may().keys().copied();
             let spared = all().filter(|it| removals.iter().any(|removal| removal.may_bring(*it)));
             let writers = RetiredWriters::new(all().filter(is_retired), spared.collect());
             let id = self.rng.random();
             self.folding.begin(writers, id, view, self.leads_folds());
         }
+    }
+
+    /// The writers, besides the `current` ones, of which any member remembers a repeated command.
+    /// That member would take a fold of their cells for a flush, and cancel the other run.
+    fn retried_writers(&self, current: &[Replica]) -> BTreeSet<Replica> {
+        let reports = self.reports();
+        let reported = reports.arrived().flat_map(|report| &report.retried_writers.0);
+        let all = reported.chain(&self.folding.retried_writers);
+        all.filter(|writer| !current.contains(writer)).copied().collect()
     }
 
     fn leads_folds(&self) -> bool {

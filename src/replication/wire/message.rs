@@ -9,7 +9,7 @@ use super::histories::OmittedHistories;
 use super::member::ViewEntry;
 use super::transfer::{LargeCollection, TransferQuestion, TransferReply};
 use super::vector::VersionVector;
-use headcount_base::{NodeId, UnixMs};
+use headcount_base::{NodeId, Replica, UnixMs};
 use serde::{Deserialize, Deserializer, Serialize};
 use std::cmp::Reverse;
 
@@ -144,6 +144,8 @@ pub struct VersionReport {
     #[serde(with = "always_some")]
     pub(crate) departures: Box<DepartureReport>,
     pub(crate) omitted: OmittedHistories,
+    /// The writers of the repeated commands of ONCE that the sender remembers. They are not folded.
+    pub(crate) retried_writers: TrailingField<Vec<Replica>>,
 }
 
 impl VersionReport {

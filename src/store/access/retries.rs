@@ -15,7 +15,7 @@ use crate::scope::{Keys, Mode};
 use crate::table::{Digest, Fact, Keyspace, Part, digest_of};
 use headcount_base::decimal::Decimal;
 use headcount_base::number::parse_i64;
-use headcount_base::{Name, is_planted};
+use headcount_base::{Name, Replica, is_planted};
 use headcount_crdt::{Field, Kind, MemberDeadline, Progress};
 use std::collections::BTreeSet;
 
@@ -88,6 +88,13 @@ impl Retries<'_> {
             let delay_ms = data_age_ms().min(EXPIRY_DELAY_MAX_MS);
             self.keyspace.once.repeats.expire(now_ms.saturating_sub(delay_ms));
         }
+    }
+
+    /// The writers of the repeated commands that this node has not forgotten yet. It would take a
+    /// fold of their counter cells for a flush (O1).
+    #[inline]
+    pub fn writers(self) -> Vec<Replica> {
+        self.keyspace.once.repeats.writers()
     }
 
     /// Derives the facts from the notes of one token.

@@ -7,7 +7,7 @@ use super::process::{Process, address_of, default_settings};
 use headcount_base::clock::CheckedClock;
 use headcount_base::{NodeId, Replica, UnixMs};
 use headcount_replication::{ConnectionId, InputFault, JournalRecord, Now, Status};
-use headcount_store::{KeyRef, Keys, MemoryUse, Mode};
+use headcount_store::{KeyRef, Keys, Keyspace, MemoryUse, Mode};
 use headcount_testkit::life::{Answer, Cluster, Command, Fault, NODES, Usage};
 use headcount_testkit::random::Random;
 use std::collections::BTreeMap;
@@ -135,6 +135,19 @@ impl SimulatedCluster {
             keyspace.extend_stamp_limit(now.wall_ms.get(), || now.mono_ms.get());
             command(&mut keyspace.open(key, Mode::Exclusive, now.wall_ms.get()), key)
         }))
+    }
+
+    /// Runs a function on the store of a node that serves clients, with that node's time.
+    pub fn with_keyspace<R: Clone>(
+        &mut self,
+        node: usize,
+        run: impl FnOnce(&Keyspace, u64) -> R,
+    ) -> R {
+        let now = self.now(node);
+        self.machines[node].serving().expect("a node that serves").run(|_, keyspace| {
+            keyspace.extend_stamp_limit(now.wall_ms.get(), || now.mono_ms.get());
+            run(keyspace, now.wall_ms.get())
+        })
     }
 
     /// The replicated state of a key, if the node serves clients and has one.

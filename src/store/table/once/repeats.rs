@@ -70,6 +70,8 @@ struct Known {
     len: usize,
     counters: usize,
     short_cancellers: BTreeSet<Replica>,
+    /// The writers of the repeated commands, each with the time at which its last one expires.
+    writers: BTreeMap<Replica, u64>,
 }
 
 #[derive(Debug)]
@@ -106,6 +108,15 @@ impl Repeats {
 
     pub(crate) fn has_key(&self, key: KeyRef<'_>) -> bool {
         self.has_keys() && self.known.lock().keys.find(key.hash, |it| it.is(key)).is_some()
+    }
+
+    /// The writers of the repeated commands that this node remembers, in their order.
+    #[inline]
+    pub(crate) fn writers(&self) -> Vec<Replica> {
+        match self.has_keys() {
+            true => self.known.lock().writers.keys().copied().collect(),
+            false => Vec::new(),
+        }
     }
 
     /// Whether this node has to use periods of a day for all its counts.
@@ -153,6 +164,8 @@ impl Repeats {
             known.counters += usize::from(before == 0);
             known.first_expiry_ms = earlier(known.first_expiry_ms, repeated.first_expiry_ms);
             let cell = Place::of_fact(&fact).cell;
+            let until_ms = known.writers.entry(cell.writer).or_default();
+            *until_ms = fact.expires_at_ms().max(*until_ms);
             if period::is_short(cell) && !self.has_many_cancellers() {
                 known.short_cancellers.insert(cell.canceller());
                 let has_many = known.short_cancellers.len() >= SHORT_CANCELLERS_MAX;
@@ -256,6 +269,7 @@ impl Repeats {
             known.counters += parts.len();
             !parts.is_empty()
         });
+        known.writers.retain(|_, until_ms| *until_ms > now_ms);
         known.keys.shrink_to_fit(|it| hash_name(&it.name));
         self.has_keys.store(!known.keys.is_empty(), Relaxed);
     }
