@@ -406,8 +406,8 @@ impl ReplicationEngine {
     }
 
     fn receive_view(&mut self, node: NodeId, entries: &[ViewEntry], now: Now) {
-        // The handshake is the same in all releases. Only from 0.5.0 on does a notice that this node
-        // can read precede the view.
+        // The handshake is the same in all releases. Only from 0.5.0 on does a notice that this
+        // node can read precede the view.
         if self.peers.get(&node).is_some_and(|peer| !peer.has_sent_notice()) {
             return self.peers.refuse_as_too_old(node);
         }

@@ -16,7 +16,7 @@ impl ProtocolVersion {
         if self > ProtocolVersion::OLDEST { self.0.into() } else { 0 }
     }
 
-    /// Decodes a stored version. In its place 0.5.0 has stored flags, whose sum is 0 or at least 64.
+    /// Decodes a stored version. In its place 0.5.0 has stored flags: 0, or at least 64.
     pub(crate) fn from_stored(stored: u64) -> ProtocolVersion {
         let number = if stored < 64 { stored as u8 } else { 0 };
         ProtocolVersion(number).max(ProtocolVersion::OLDEST)

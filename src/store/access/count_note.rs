@@ -234,9 +234,9 @@ impl ScopeTokens<'_, '_> {
                 .is_some_and(has_room)
     }
 
-    /// Appends to a note where its increment is in the key's history, if it is there: 0, the counter
-    /// cell, and the bits in which the minute differs from that of the cell's stamp. A fraction
-    /// follows at the end.
+    /// Appends to a note where its increment is in the key's history, if it is there: 0, the
+    /// counter cell, and the bits in which the minute differs from that of the cell's stamp. A
+    /// fraction follows at the end.
     fn note_buckets(&mut self, key: KeyRef<'_>, by: &Either<i64, Decimal>, note: &mut Vec<u8>) {
         if !self.keys.keyspace.recording.has_history(key.name) {
             return;

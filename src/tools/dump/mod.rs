@@ -25,8 +25,7 @@ pub fn dump(login: &Login) -> Result<(), BackupError> {
     if io::stdout().is_terminal() {
         return Err(BackupError::OutputIsTerminal);
     }
-    let mut first = remote::connect(login)?;
-    remote::check_release(&mut first)?;
+    let mut first = remote::connect(login).and_then(remote::check_release)?;
     let out = io::BufWriter::with_capacity(1 << 20, io::stdout().lock());
     let mut output = BackupOutput::begin(out, node_id(&mut first)?, &BackupScope::Dump)?;
     output.add_linearizable(&mut first)?;

@@ -47,7 +47,7 @@ pub fn export(options: &ExportOptions) -> Result<(), ExportError> {
     if io::stdout().is_terminal() {
         return Err(ExportError::Terminal);
     }
-    let mut first = remote::connect(&options.login)?;
+    let mut first = remote::connect(&options.login).and_then(remote::check_release)?;
     let linearizable = config_value(&mut first, "linearizable-prefix")?.unwrap_or_default();
     let libraries = libraries(&mut first)?;
     let out = BufWriter::with_capacity(1 << 20, io::stdout().lock());

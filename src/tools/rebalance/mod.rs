@@ -60,8 +60,7 @@ struct ClusterSlots {
 /// Fails if the options do not fit the cluster, or the server cannot be asked. Moves that were
 /// requested continue.
 pub fn run(options: &RebalanceOptions) -> Result<(), RebalanceError> {
-    let mut client = remote::connect(&options.login)?;
-    remote::check_release(&mut client)?;
+    let mut client = remote::connect(&options.login).and_then(remote::check_release)?;
     if !options.dry_run {
         await_moves(&mut client, &options.login)?;
     }

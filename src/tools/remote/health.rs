@@ -1,18 +1,19 @@
 //! Asks a server for its release, and for the health of its cluster.
 
 use super::{CommandRunner, RemoteError, call, info, unexpected};
-use headcount_client::Reply;
+use headcount_client::{Client, Reply};
 use headcount_node::health::Overview;
 use headcount_resp::info_text::field;
 
 /// The version that all releases before 0.5.0 report.
 const TOO_OLD: &str = "0.1.0";
 
-/// Fails if the server runs a release before 0.5.0. A server that refuses INFO passes.
-pub(crate) fn check_release(runner: &mut dyn CommandRunner) -> Result<(), RemoteError> {
-    match info(runner, "server")? {
+/// Returns the connection, unless its server runs a release before 0.5.0. A server that refuses
+/// INFO passes.
+pub(crate) fn check_release(mut client: Client) -> Result<Client, RemoteError> {
+    match info(&mut client, "server")? {
         Some(info) if field(&info, "headcount_version") == TOO_OLD => Err(RemoteError::TooOld),
-        _ => Ok(()),
+        _ => Ok(client),
     }
 }
 

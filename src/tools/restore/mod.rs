@@ -59,8 +59,7 @@ pub fn restore(options: &RestoreOptions) -> Result<(), BackupError> {
     }
     let mut input = BackupInput::open(options.file.as_deref())?;
     input.verify()?;
-    let mut client = remote::connect(&options.login)?;
-    remote::check_release(&mut client)?;
+    let mut client = remote::connect(&options.login).and_then(remote::check_release)?;
     let argument_bytes_max = longest_argument(&mut client)?;
     let groups = TargetGroups::look_up(&mut client, &options.groups)?;
     let mut reader = BackupReader::open(&input.name, io::BufReader::new(&input.file))?;

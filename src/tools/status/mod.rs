@@ -98,9 +98,7 @@ struct StatusConnection<'l> {
 
 impl StatusConnection<'_> {
     fn connect(&self) -> Result<Client, RemoteError> {
-        let mut client = remote::connect_for_info(self.login)?;
-        remote::check_release(&mut client)?;
-        Ok(client)
+        remote::connect_for_info(self.login).and_then(remote::check_release)
     }
 
     fn ask(&mut self) -> Result<Overview, RemoteError> {
