@@ -101,7 +101,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Most nodes cannot reach {{ $labels.address }}"
-          description: "It has ended, or is cut off and counts apart until it is back. After node-forget-after, it is removed from the cluster."
+          description: "It has ended, or is cut off and counts apart until it is back. If it is gone for good, remove it by CLUSTER FORGET."
       - alert: HeadcountLinksDown
         expr: |
           count by (job, namespace, app_kubernetes_io_instance) (
@@ -348,7 +348,7 @@ groups:
         expr: |
           (
             headcount:problem{kind=~"backup-old|busy-script|data-partial|disk-nearly-full|disk-slow|disk-stuck"}
-              or headcount:problem{kind=~"evicting|forgotten|memory-only|only-node"}
+              or headcount:problem{kind=~"data-set-aside|evicting|forgotten|memory-only|only-node"}
           ) * on (job, instance) group_left (group) headcount:server
         for: 1m
         annotations:

@@ -14,8 +14,6 @@ pub enum Bug {
     EpochReused,
     /// A node keeps writing in an epoch of which its peers may have more than the node itself.
     EpochNotHeard,
-    /// A node is admitted although the cluster has met a later boot of the same replica state.
-    RunNotAsked,
     /// A tombstone is collected once most members have confirmed it.
     MajorityCollects,
     /// DEL writes the base register instead of resetting it.
@@ -57,6 +55,8 @@ pub enum Bug {
     DroppedBeforeStable,
     /// A node reports batches that it has only in memory (R7).
     ReportedBeforeDurable,
+    /// A node merges although it lacks what the cluster has collected (R8).
+    OldStateMerges,
     /// A removed node comes back in its old epoch (R8).
     EpochKeptAfterRemoval,
     /// An acceptor accepts a ballot below its promise.

@@ -381,7 +381,7 @@ impl Default for Config {
             cluster_sync_interval_s: 10,
             cluster_clocks: ClockLimits { max_stamp_ahead_ms: 60_000, warning_ms: 500 },
             cluster_node_timeout_ms: 5000,
-            node_forget_after_s: 7 * 24 * 3600,
+            node_forget_after_s: 0,
             appendfsync: AppendFsync::EverySec,
             appendonly: true,
             backups: Backups::default(),

@@ -3,8 +3,8 @@
 use super::collection::Value;
 use super::members::FullMembers;
 use super::wire::Decoder;
-use super::{Collection, CollectionDelta, DeliveredWrites, Kind, Members, Tombstones, Write};
-use crate::{Due, for_collection_types};
+use super::{Collection, CollectionDelta, Kind, Members, Tombstones, Write};
+use crate::for_collection_types;
 use headcount_base::codec::Malformed;
 use headcount_base::{Replica, Stamp};
 
@@ -75,35 +75,6 @@ macro_rules! collections {
                     $($(#[$only])* $field: map(&self.$field, Collection::tombstones_to_send),)*
                 };
                 only.without_blank()
-            }
-
-            /// Applies [`Collection::tombstones_for`] to each type.
-            pub(super) fn tombstones_for(
-                &self,
-                node: u32,
-                due: Due,
-                whole: bool,
-            ) -> Vec<Collections> {
-                let mut all = Vec::new();
-                $($(#[$only])* if let Some(members) = &self.$field {
-                    let each = members.tombstones_for(node, due, whole);
-                    all.extend(each.map(|part| Collections::from(Box::new(part))));
-                })*
-                all
-            }
-
-            /// Applies [`Collection::undelivered`] to each type.
-            pub(super) fn undelivered(
-                &self,
-                delivered: &DeliveredWrites<'_>,
-                theirs: &Collections,
-            ) -> Collections {
-                let part = Collections {
-                    $($(#[$only])* $field: map(&self.$field, |mine| {
-                        mine.undelivered(delivered, theirs.get())
-                    }),)*
-                };
-                part.without_blank()
             }
 
             /// Whether `other` has increments of the replica `me` that `mine` lacks.

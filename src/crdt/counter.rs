@@ -4,7 +4,6 @@ mod live_parts;
 mod overlays;
 mod restored;
 mod retired;
-mod undelivered;
 mod wire;
 
 use super::canonical::hash_tag;

@@ -89,7 +89,7 @@ impl CounterCell {
     /// The contribution of a replica that has only this cell.
     pub fn contribution(&self) -> LocalContribution {
         let (opened, added, subtracted) = (self.opened, self.added(), self.subtracted());
-        LocalContribution { opened, added, subtracted, float: None, score: None, members: None }
+        LocalContribution { opened, added, subtracted, float: None, score: None }
     }
 
     /// The sum of the live increments: (p − p_reset) − (n − n_reset).

@@ -8,8 +8,8 @@
 //!
 //! The sum has the stamp of the oldest retired cell, and the counterweight that of the newest.
 
+use super::ReplicaMap;
 use super::fold_cell::FoldCell;
-use super::{DeliveredWrites, ReplicaMap};
 use headcount_base::{Replica, Stamp, is_planted};
 
 /// The writers whose cells and dots are folded.
@@ -17,17 +17,15 @@ use headcount_base::{Replica, Stamp, is_planted};
 pub struct RetiredWriters {
     /// The sorted replicas, including those as which they have changed deadlines.
     all: Vec<Replica>,
-    /// The writers whose nodes may return with more increments.
-    spared: Vec<Replica>,
 }
 
 impl RetiredWriters {
-    /// None of the `writers` may ever write again. The counter cells of `spared` ones stay.
-    pub fn new(writers: impl Iterator<Item = Replica>, spared: Vec<Replica>) -> RetiredWriters {
+    /// None of the `writers` may ever write again.
+    pub fn new(writers: impl Iterator<Item = Replica>) -> RetiredWriters {
         let mut all: Vec<Replica> =
             writers.flat_map(|it| [it, it.for_deadlines(), it.for_offers()]).collect();
         all.sort_unstable();
-        RetiredWriters { all, spared }
+        RetiredWriters { all }
     }
 
     pub(crate) fn contains(&self, writer: Replica) -> bool {
@@ -35,7 +33,7 @@ impl RetiredWriters {
     }
 
     pub(crate) fn folds_cells_of(&self, writer: Replica) -> bool {
-        writer.is_for_folds() || self.contains(writer) && !self.spared.contains(&writer)
+        writer.is_for_folds() || self.contains(writer)
     }
 }
 
@@ -72,8 +70,6 @@ pub enum FoldChange<'a> {
     /// The same, unless the cells have more than was folded, and for dots, too. This tells whether
     /// a state has anything new.
     SupersedeIfIncluded,
-    /// Resets the part of a sum that the other state, which is a removed node's, has deleted.
-    Delete(&'a DeliveredWrites<'a>),
 }
 
 impl FoldChange<'_> {
@@ -94,8 +90,6 @@ impl FoldChange<'_> {
                         <= weight(committed(other))
                 })
             }
-            FoldChange::Delete(delivered) if delivered.has_archived || has_commit(other) => None,
-            FoldChange::Delete(delivered) => deleted(mine, other, delivered),
         };
         change.unwrap_or_default()
     }
@@ -162,12 +156,6 @@ pub(crate) fn voided<C: FoldCell>(cells: &ReplicaMap<C>) -> ReplicaMap<C> {
     resets(live(cells).filter(is_void).filter_map(with_sum).flatten())
 }
 
-/// Whether the latest resets are those of a commit. A removed node must not bring these, because
-/// the members may have abandoned the proposal.
-pub(crate) fn has_commit<C: FoldCell>(cells: &ReplicaMap<C>) -> bool {
-    committed(cells).any(|(by, _)| cells.get(partner(by)).is_some())
-}
-
 /// The cells of `older` that a sum of `newer` includes. A state from before a fold is recognised by
 /// its oldest retired cell, or by a smaller sum of the same stamp. If it has neither, only the
 /// cells count that the node of `newer` is known to have `received`.
@@ -197,38 +185,6 @@ fn origin<C: FoldCell>((by, cell): &(Replica, &C)) -> (u32, Stamp) {
     (by.node, cell.opened())
 }
 
-/// The reset of what a removed node has deleted of a sum that it does not know.
-fn deleted<C: FoldCell>(
-    cells: &ReplicaMap<C>,
-    stale: &ReplicaMap<C>,
-    delivered: &DeliveredWrites<'_>,
-) -> Option<ReplicaMap<C>> {
-    let is_undelivered =
-        |by: Replica, it: &C| by.node == delivered.writer.node && it.opened() > delivered.upto;
-    let is_paired =
-        |by: Replica| by.is_for_folds() && stale.get(partner(by)).is_some_and(|it| !it.is_live());
-    let is_gone = |(by, it): &(Replica, &C)| {
-        !(it.is_live() || is_paired(*by) || is_undelivered(*by, it) || has_live(cells, *by, *it))
-    };
-    // An increment after the deletion has replaced the node's own cell.
-    let writer = delivered.writer;
-    let replaced = stale.get(writer).filter(|it| is_undelivered(writer, it));
-    let replaced = replaced.and(delivered.counts).and_then(C::of_baseline).map(C::into_reset);
-    let gone = || {
-        stale
-            .iter()
-            .chain(replaced.iter().map(|it| (writer, it)))
-            .filter(is_gone)
-            .map(|(_, cell)| cell)
-    };
-    let (by, sum) =
-        committed(cells).find(|(_, sum)| gone().any(|it| it.opened() == sum.opened()))?;
-    let mut parts = gone().filter(|it| it.opened() >= sum.opened());
-    let part = parts.try_fold(C::empty(sum.opened()), |part, it| part.joined(it))?;
-    let covered = if part.is_part_of(sum) { &part } else { sum };
-    Some(resets([(by, covered)].into_iter()))
-}
-
 /// Whether a live cell is a sum with its counterweight, or that counterweight.
 fn is_proposed<C: FoldCell>(cells: &ReplicaMap<C>, by: Replica) -> bool {
     by.is_for_folds() && cells.get(partner(by)).is_some_and(C::is_live)
@@ -251,10 +207,6 @@ fn partner(replica: Replica) -> Replica {
 
 fn live<C: FoldCell>(cells: &ReplicaMap<C>) -> impl Iterator<Item = (Replica, &C)> {
     cells.iter().filter(|(_, cell)| cell.is_live())
-}
-
-fn has_live<C: FoldCell>(cells: &ReplicaMap<C>, by: Replica, cell: &C) -> bool {
-    cells.get(by).is_some_and(|it| it.is_live() && it.opened() == cell.opened())
 }
 
 fn resets<'c, C: FoldCell + 'c>(cells: impl Iterator<Item = (Replica, &'c C)>) -> ReplicaMap<C> {

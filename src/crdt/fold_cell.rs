@@ -1,13 +1,12 @@
 //! The arithmetic that a fold needs of counter cells.
 
-use crate::{CounterCell, FloatCell, LocalContribution};
+use crate::{CounterCell, FloatCell};
 use headcount_base::Stamp;
 use headcount_base::decimal::Decimal;
 
 /// The increments of one replica: integers, decimals or those of a score.
 pub(crate) trait FoldCell: Clone + PartialEq {
     fn empty(opened: Stamp) -> Self;
-    fn of_baseline(own: &LocalContribution) -> Option<Self>;
     fn opened(&self) -> Stamp;
     fn is_live(&self) -> bool;
     fn has_reset(&self) -> bool;
@@ -17,20 +16,11 @@ pub(crate) trait FoldCell: Clone + PartialEq {
     /// Adds all increments of `other`, even reset ones. Returns `None` if the sum is not exact.
     fn joined(&self, other: &Self) -> Option<Self>;
     fn opposite(&self, opened: Stamp) -> Self;
-
-    /// Whether merging this cell into `whole` adds no increment.
-    fn is_part_of(&self, whole: &Self) -> bool {
-        self.weight() < whole.weight()
-    }
 }
 
 impl FoldCell for CounterCell {
     fn empty(opened: Stamp) -> CounterCell {
         CounterCell::new(opened)
-    }
-
-    fn of_baseline(own: &LocalContribution) -> Option<CounterCell> {
-        Some(CounterCell::of(own.opened, [own.added, own.subtracted, 0, 0]))
     }
 
     fn opened(&self) -> Stamp {
@@ -63,20 +53,11 @@ impl FoldCell for CounterCell {
     fn opposite(&self, opened: Stamp) -> CounterCell {
         CounterCell::of(opened, [self.subtracted(), self.added(), 0, 0])
     }
-
-    fn is_part_of(&self, whole: &CounterCell) -> bool {
-        !self.exceeds(Some(whole))
-    }
 }
 
 impl FoldCell for FloatCell {
     fn empty(opened: Stamp) -> FloatCell {
         FloatCell::new(opened)
-    }
-
-    fn of_baseline(own: &LocalContribution) -> Option<FloatCell> {
-        let own = own.float.as_deref()?;
-        Some(FloatCell::of(own.opened, [(own.seq, own.sum.clone()), Default::default()]))
     }
 
     fn opened(&self) -> Stamp {

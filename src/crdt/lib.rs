@@ -21,7 +21,6 @@ mod count;
 mod counter;
 mod counter_cell;
 mod deadline;
-mod delivered;
 mod due;
 mod field;
 mod float_cell;
@@ -59,9 +58,9 @@ pub(crate) use collection::Member;
 pub(crate) use collection::{Ages, Chunked, Packer, PartFold, Series, Unpacker};
 pub use collection::{
     CausalContext, Collection, CollectionDelta, Compact, CountDelta, Counting, Emptied, Expiry,
-    FieldCount, FoldSearch, Index, LentSet, MemberCursor, MemberDeadline, MemberRemoval,
-    MemberScan, MemberVisitor, MembersView, Mergeable, Merged, Ordered, Packable, Packed,
-    PackedValue, Renewals, ScanBudget, Sequence, SetStripe, Value,
+    FoldSearch, Index, LentSet, MemberCursor, MemberDeadline, MemberRemoval, MemberScan,
+    MemberVisitor, MembersView, Mergeable, Merged, Ordered, Packable, Packed, PackedValue,
+    Renewals, ScanBudget, Sequence, SetStripe, Value,
 };
 pub(crate) use collections::InCollections;
 pub use collections::{Collections, MembersDelta};
@@ -69,7 +68,6 @@ pub use count::{Count, PlainCells};
 pub use counter::Counter;
 pub use counter_cell::CounterCell;
 pub use deadline::DeadlineRegister;
-pub use delivered::{DeliveredWrites, MissingWrites};
 pub use due::{Due, Postponed};
 pub(crate) use field::LoneCount;
 pub use field::{Field, Hash};
@@ -80,8 +78,7 @@ pub use key::{Adoption, Deadline, DecodedState, Delta, Dropped, ExternalWrite, K
 pub use limit::{HeldAmounts, Limit, LimitHolder};
 pub use list::{End, List, ListElement, ListWriter, LongList, Side};
 pub use list_view::ListView;
-pub(crate) use local_contribution::LocalScore;
-pub use local_contribution::{LocalContribution, LocalFloat};
+pub use local_contribution::{LocalContribution, LocalFloat, LocalScore};
 pub use members::{FullMembers, Members};
 pub use overlay::Overlay;
 pub(crate) use overlay::{BitOverlay, Overlays, RegisterOverlay};

@@ -6,8 +6,7 @@ use super::canonical::CanonicalForm;
 use super::wire::Encoder;
 use super::{
     CausalContext, Collections, DeadlineRegister, Due, Fold, FoldSearch, FoldStep, GcEpoch, Kind,
-    LocalContribution, MemberScan, MembersDelta, Merged, Postponed, RetiredWriters, Tombstones,
-    Write,
+    MemberScan, MembersDelta, Merged, Postponed, RetiredWriters, Tombstones, Write,
 };
 use headcount_base::{Name, Replica, Stamp, Tag};
 
@@ -156,9 +155,6 @@ pub trait Members {
     fn drop_member(&mut self, name: &[u8]);
     /// Makes the next delta the whole collection, because no peer has received any of it.
     fn mark_all_unsent(&mut self, tombstones: Tombstones);
-    /// Visits the baselines of the members that the next delta has, or this delta. Of several for
-    /// one member, the first is valid.
-    fn for_each_baseline(&self, _visit: &mut dyn FnMut(&[u8], &LocalContribution)) {}
 }
 
 /// The operations of a whole key on its collections, which only the full form supports.
@@ -182,8 +178,6 @@ pub trait FullMembers: Members {
     fn is_blank(&self) -> bool;
     fn has_tombstones(&self) -> bool;
     fn max_stamp(&self) -> Stamp;
-    /// Adds to `own` the contributions of the replica `me` to the members that it has not recorded.
-    fn complete_own(&self, me: Replica, own: &mut LocalContribution);
     fn reset(&mut self, tombstones: Tombstones);
     /// Does most of the work of [`FullMembers::reset`] at once, if there are many members.
     fn reset_if_large(&mut self, write: &Write);

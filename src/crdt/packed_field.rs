@@ -242,8 +242,6 @@ impl<'a> Visible<'a> {
 /// An increment of the cell of one replica in a packed integer.
 pub(crate) struct Increment<'a> {
     field: PackedValue<'a>,
-    /// Where the field has the cell's tag, and its two sums.
-    tag_at: usize,
     sums: Range<usize>,
     cell: PlainCell,
     /// The value of the field after the increment.
@@ -263,23 +261,17 @@ impl<'a> Increment<'a> {
         };
         let (mut own, at) = (None, |reader: &Reader<'_>| field.bytes.len() - reader.rest().len());
         for _ in 0..cells {
-            let tag_at = at(&reader);
             let is_own = reader.byte().ok()? == me;
             PackedValue::skip_stamp(&mut reader);
             let sums_at = at(&reader);
             let cell = cell(&mut reader, Stamp::NEVER);
             value += cell.value();
             if is_own {
-                own = Some((tag_at, sums_at..at(&reader), cell));
+                own = Some((sums_at..at(&reader), cell));
             }
         }
-        let ((tag_at, sums, cell), sum) = (own?, i64::try_from(value).ok()?.checked_add(by)?);
-        Some(Increment { field, tag_at, sums, cell: cell.plus(by.into())?, sum })
-    }
-
-    /// A field with only the cell from before the increment.
-    pub(crate) fn baseline(&self) -> PackedValue<'a> {
-        PackedValue { kind: COUNT, bytes: &self.field.bytes[self.tag_at..self.sums.end] }
+        let ((sums, cell), sum) = (own?, i64::try_from(value).ok()?.checked_add(by)?);
+        Some(Increment { field, sums, cell: cell.plus(by.into())?, sum })
     }
 
     /// Appends the field after the increment, and returns its kind.

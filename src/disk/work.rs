@@ -1,5 +1,6 @@
 //! Appending the engine's records to the log, and making them durable.
 
+mod set_aside;
 mod snapshots;
 
 use headcount_config::AppendFsync;
@@ -54,6 +55,8 @@ pub(crate) struct LogWriterLoop {
     next_log: Instant,
     /// Whether logging has to be suspended, which a running script has delayed.
     is_suspension_due: bool,
+    /// The number of the snapshot that a node without a log is going to set aside.
+    snapshot_for_aside: Option<u64>,
     config: CachedConfig,
     /// Records of the last record group for which the writer had no room yet.
     unappended: VecDeque<JournalRecord>,
@@ -89,6 +92,7 @@ impl LogWriterLoop {
             next_save: now,
             next_log: now,
             is_suspension_due: false,
+            snapshot_for_aside: None,
             config: CachedConfig::default(),
             unappended: VecDeque::new(),
             record_groups: VecDeque::new(),
@@ -201,6 +205,7 @@ impl LogWriterLoop {
             // The writer has room for the remaining records now.
             self.disk.request_write();
         }
+        self.set_aside_if_wanted();
         self.snapshot_if_wanted();
     }
 

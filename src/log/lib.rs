@@ -24,6 +24,7 @@ mod retention;
 mod salvage;
 mod segment_copy;
 mod segment_reader;
+mod set_aside;
 mod snapshot;
 mod storage;
 mod window;
@@ -45,6 +46,7 @@ pub use repair::{RepairError, RepairedDirectory, RepairedFile, repair, repair_fi
 pub use retention::{remove_covered, remove_unfinished};
 pub use salvage::Dropped;
 pub use segment_reader::LogRecord;
+pub use set_aside::{folders_aside, set_aside};
 pub use snapshot::{
     ArchiveError, ArchiveReader, ArchiveWriter, Block, Compression, SnapshotError, SnapshotReader,
     SnapshotTotals, SnapshotWriter, StoredBlock,

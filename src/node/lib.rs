@@ -306,6 +306,14 @@ impl Node {
         self.cluster.as_ref()?.readiness.catch_up()
     }
 
+    /// The members for which more deleted and expired data waits than the budget allows.
+    pub fn garbage_waits_for(&self) -> Vec<headcount_base::NodeId> {
+        self.cluster
+            .as_ref()
+            .map(|cluster| cluster.readiness.garbage_waits_for())
+            .unwrap_or_default()
+    }
+
     /// Why this new node cannot join its cluster, while it is loading for that reason.
     pub fn join_refusal(&self) -> Option<String> {
         self.cluster.as_ref()?.readiness.refusal()

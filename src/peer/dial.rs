@@ -256,10 +256,7 @@ pub(crate) async fn introduce(
     let mut wire = FramedSocket::new(secured.map_err(|_| ConnectionError::Silent)??);
     // Connections are numbered in the order of their greetings.
     let id = shared.next_connection();
-    let greeting = shared.engine(|engine, now| match engine.identity().may_dial(address, now) {
-        true => Ok(engine.handshakes().greeting()),
-        false => Err(PeerRefusal::NotReady),
-    })?;
+    let greeting = shared.engine(|engine, _| engine.handshakes().greeting());
     let dialler = HandshakeClient::new(config.cluster_secret.as_bytes(), rand::random(), greeting);
     let replaces_tunnel = shared.engine(|engine, _| engine.tunnels().leads_to(address));
     let answer = timeout(HANDSHAKE_TIMEOUT, wire.handshake(dialler, replaces_tunnel)).await;
@@ -341,14 +338,7 @@ fn give_up(shared: &PeerContext, address: &str, errors: &[ConnectionError]) {
         // The engine of this node has refused the peer, so it knows already.
         return;
     }
-    match shared.block_scripts() {
-        Some(blocked) => shared.engine_with_keys(&blocked, |engine, keyspace, now| {
-            engine.handshakes().refused(keyspace, address, refusal, now);
-        }),
-        // A long-running script keeps the engine from the keys, which a refusal may concern. The
-        // peer repeats its refusal when it is dialled again.
-        None => shared.engine(|engine, now| engine.handshakes().not_reached(address, now)),
-    }
+    shared.engine(|engine, now| engine.handshakes().refused(address, refusal, now));
 }
 
 /// Combines the errors of all addresses of a name into one refusal. [`PeerRefusal::Myself`] is
@@ -431,7 +421,7 @@ mod tests {
         );
         // A refusal by this node is no refusal by the peer.
         assert_eq!(joint_refusal(&[ConnectionError::RefusedPeer(PeerRefusal::SameId)]), None);
-        let forgotten = PeerRefusal::Removed(Box::default());
+        let forgotten = PeerRefusal::Verdict(Box::default());
         assert_eq!(
             joint_refusal(&[ConnectionError::Slow, refused(forgotten.clone())]),
             Some(forgotten)

@@ -113,13 +113,15 @@ pub(crate) fn settings(config: &Config, id: NodeIdentity) -> ReplicationSettings
         tick_ms: TICK_MS,
         window_bytes: usize::try_from(config.cluster_lag.window_bytes).unwrap_or(usize::MAX),
         unsent_kept_ms: 1_000,
-        notes_max: 1 << 20,
         garbage_budget_bytes: config.cluster_lag.garbage_budget_bytes,
         folds_writers: config.cluster_lag.folds_writers,
         page: headcount_replication::PageSize::USUAL,
         sync_interval_ms: u64::from(config.cluster_sync_interval_s) * 1000,
         scrub_interval_ms: u64::from(config.cluster_sync_interval_s) * 1000 * SCRUB_INTERVALS,
-        forget_after_ms: u64::from(config.node_forget_after_s) * 1000,
+        forget_after_ms: match config.node_forget_after_s {
+            0 => u64::MAX,
+            seconds => u64::from(seconds.max(60)) * 1000,
+        },
         max_stamp_ahead_ms: config.cluster_clocks.max_stamp_ahead_ms.into(),
         // Clocks cannot differ by more: writes with stamps further ahead are refused.
         clock_warning_ms: config.cluster_clocks.warning_ms.into(),

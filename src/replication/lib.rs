@@ -9,9 +9,9 @@
 #![warn(unreachable_pub)]
 
 mod absence;
+mod admission;
 mod anti_entropy;
 mod caller;
-mod compat;
 mod engine;
 mod folding;
 pub mod forwarding;
@@ -26,7 +26,6 @@ mod peers;
 mod progress;
 mod quorum;
 mod recorder;
-mod rejoin;
 mod roster;
 mod service;
 mod settings;
@@ -59,13 +58,13 @@ pub use service::{
     Readiness, ServiceNotices, Stalls,
 };
 pub use settings::{PageSize, PrimarySettings, ReplicationSettings};
-pub use status::{CounterReport, GarbageStatus, GroupStatus, Health, PeerStatus, Status};
+pub use status::{CounterReport, GarbageStatus, GroupStatus, Health, PeerStatus, Standoff, Status};
 pub use synced::{Lack, MissingNode, SyncedCall, SyncedCalls};
 pub use wire::{
     BootId, CatchUp, ClientAddress, EncodedFrame, FrameError, FrameReader, FrameWriter, Greeting,
-    HEADER_BYTES, HealthReport, KeyCounts, KnownBatchLog, MovingKeys, NodeStatistics, Payload,
+    HEADER_BYTES, HealthReport, KeyCounts, Lineage, MovingKeys, NodeStatistics, Payload,
     PayloadError, PayloadOrigin, PeerFrame, PeerRefusal, Place, Post, RegionStatistics, Remedy,
-    RemovalNotice, Resume, Service, Tunnel, WorstProblem,
+    Resume, Service, Tunnel, Verdict, WorstProblem,
 };
 pub use wire::{
     Contact, Packet, QuorumMessage, SingleServerMessage, SingleServerPacket, batch, handshake,

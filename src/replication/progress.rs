@@ -40,6 +40,8 @@ pub struct DrainProgress {
     /// The last drain whose journal records are all durable. It is later than `durable` only in a
     /// cluster, while a node without a log takes a snapshot.
     logged: AtomicU64,
+    /// The last drain whose writes this node has given up (R8). No peer confirms those.
+    given_up: AtomicU64,
     /// What the other members have confirmed, in the order of their ids.
     peers: Mutex<Vec<Confirmed>>,
     /// Whether somebody has begun to wait for peers since the last tick.
@@ -167,12 +169,20 @@ impl DrainProgress {
 
     /// Number of peers or regions that have the drain with this number.
     pub fn confirmed_by(&self, drain: u64, copies: Copies) -> usize {
-        self.count(copies, |peer| peer.has >= drain)
+        self.count(drain, copies, |peer| peer.has)
     }
 
-    fn count(&self, copies: Copies, has_confirmed: impl Fn(&Confirmed) -> bool) -> usize {
+    /// Records that this node has dropped all that clients have written so far.
+    pub(super) fn note_given_up(&self) {
+        self.given_up.store(self.begin(), Ordering::SeqCst);
+    }
+
+    fn count(&self, drain: u64, copies: Copies, last: impl Fn(&Confirmed) -> u64) -> usize {
+        if (1..=self.given_up.load(Ordering::SeqCst)).contains(&drain) {
+            return 0;
+        }
         let peers = self.peers.lock();
-        let confirming = peers.iter().filter(|peer| peer.counts && has_confirmed(peer));
+        let confirming = peers.iter().filter(|peer| peer.counts && last(peer) >= drain);
         match copies {
             Copies::Nodes => confirming.count(),
             Copies::Regions => {
@@ -190,7 +200,7 @@ impl DrainProgress {
 
     /// Number of peers or regions that would still have the drain with this number after a crash.
     pub fn kept_by(&self, drain: u64, copies: Copies) -> usize {
-        self.count(copies, |peer| peer.keeps >= drain)
+        self.count(drain, copies, |peer| peer.keeps)
     }
 
     /// Memory used by the encoder, and by records that the disk thread has not taken yet.

@@ -72,9 +72,6 @@ pub struct ReplicationSettings {
     pub window_bytes: usize,
     /// How long a drain that is larger than that waits to be sent to a peer that keeps up.
     pub unsent_kept_ms: u64,
-    /// Maximum number of baselines that are kept for batches that have left the window. Beyond it,
-    /// a removed node has to examine every key when it rejoins.
-    pub notes_max: usize,
     /// The size of the garbage beyond which it is collected without the absent members.
     pub garbage_budget_bytes: u64,
     /// Whether this node agrees to folding the state of retired writers.
@@ -84,7 +81,7 @@ pub struct ReplicationSettings {
     pub sync_interval_ms: u64,
     /// Longest time without any anti-entropy round, although nothing is known to be missing.
     pub scrub_interval_ms: u64,
-    /// A member that is away for longer than this is removed.
+    /// A member that is away for longer than this is removed; `u64::MAX` for never.
     pub forget_after_ms: u64,
     /// Stamps that are more than this ahead of this node's clock are refused.
     pub max_stamp_ahead_ms: u64,
@@ -132,7 +129,6 @@ impl ReplicationSettings {
             tick_ms: 5,
             window_bytes: 1 << 20,
             unsent_kept_ms: 1_000,
-            notes_max: 1 << 20,
             garbage_budget_bytes: 16 << 20,
             folds_writers: true,
             page: PageSize::USUAL,

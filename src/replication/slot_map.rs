@@ -218,16 +218,6 @@ impl SlotMap {
         self.assignments.values().any(|assignment| assignment.is_moving() && assignment.to == group)
     }
 
-    /// The slots that a removed node of `group` drops when it rejoins with its data: those that the
-    /// group has not begun to serve, or no longer serves. The group that has them may have deleted
-    /// some of their keys meanwhile.
-    pub(crate) fn stale_slots(&self, group: &str) -> SlotSet {
-        self.slots(|assignment| match assignment.phase {
-            SlotPhase::HandingOver => !assignment.is_kept_by(group),
-            SlotPhase::Copying | SlotPhase::Done => assignment.owner() != group,
-        })
-    }
-
     /// The slots whose assignments meet a condition.
     pub fn slots(&self, is_met: impl Fn(&SlotAssignment) -> bool) -> SlotSet {
         self.ranges()

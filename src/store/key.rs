@@ -25,8 +25,9 @@ pub(super) const OF_USERS: &[u8] = b"\0tokens of users\0";
 /// The name of the set of duplicate increments in [`TOKENS`]. No token can collide with it, because
 /// it is the name of a reserved token's hash.
 pub(super) const REPEATS: &[u8] = b"\0tokens of users\0\0tokens of users\0repeats";
-/// The prefix of the archives of tombstones in [`TOKENS`], which is reserved in the same way.
-pub(super) const ARCHIVES: &[u8] = b"\0tokens of users\0\0tokens of users\0archive";
+/// The prefix of the sets in [`TOKENS`] that are no tokens and are left out of backups. It is
+/// reserved in the same way. Stored data of 0.5.0 may have further such sets, which expire unread.
+pub(super) const INTERNAL: &[u8] = b"\0tokens of users\0\0tokens of users\0archive";
 /// The set in [`TOKENS`] that says up to when histories were trimmed, which is reserved too.
 pub(super) const TRIM_MARKS: &[u8] = b"\0tokens of users\0\0tokens of users\0trim marks";
 /// The keys in [`TOKENS`] that have the records of blocking pops, which are reserved too.

@@ -14,7 +14,7 @@ mod tests;
 mod watchers;
 
 pub use access::{
-    Aggregation, AnySet, Archives, Claimant, ComparisonCursor, Confirmation, Copies, Counted,
+    Aggregation, AnySet, Claimant, ComparisonCursor, Confirmation, Copies, Counted,
     DIRECT_MAX_KEYS, Databases, Difference, Digest, Digester, DirectAccess, DirectKey, EntryIds,
     Evictor, ExternalChange, ExternalWriter, ExternalWrites, FeedVerdict, Flusher, HashEdit,
     HashView, Histories, KeyHistory, KeyUsage, LimitReport, ListEdit, Listing, MemberDeadlines,
@@ -24,11 +24,10 @@ pub use access::{
     once_tokens, score_fraction,
 };
 pub use changes::{
-    BackupReader, BackupState, Baseline, CollectionId, CollectionStep, ConfirmedGarbage, Contests,
-    Converter, DrainExtent, DrainTarget, Drained, EndedGcEpoch, ExpiredKey, Extent, FoldScan,
-    Foldable, GarbageMeter, LargeKey, LoadPartition, LoadedState, Loader, NameScan, NoMoment,
-    NotMerged, OldNames, Readers, Restorer, Saver, ScopeStates, States, TombstoneCollector,
-    Undrained,
+    BackupReader, BackupState, CollectionId, CollectionStep, ConfirmedGarbage, Contests, Converter,
+    DrainExtent, DrainTarget, Drained, EndedGcEpoch, ExpiredKey, Extent, FoldScan, Foldable,
+    GarbageMeter, LargeKey, LoadPartition, LoadedState, Loader, NameScan, NoMoment, NotMerged,
+    OldNames, Readers, Restorer, Saver, ScopeStates, States, TombstoneCollector,
 };
 pub use forms::{AccessError, AtomicCounter, StringEncoding};
 pub use key::{FUNCTIONS, KeyRef, TOKENS, is_hidden};

@@ -189,12 +189,12 @@ fn what_a_removed_node_had_of_an_external_writer_counts_once() {
     cluster.wait_for_links();
     ask(&mut old, "", "INCRBY views 10000");
     for client in &mut clients {
-        eventually("all arrives", || ask(client, "", "GET views") == "\"11105\"");
+        eventually("all arrives", || ask(client, "", "GET views") == "\"10105\"");
     }
     // The members catch up with the node key by key, so the count may be ahead of the set.
     cluster.converge();
     for client in &mut clients {
-        assert_eq!(ask(client, "", "GET views"), "\"11105\"");
+        assert_eq!(ask(client, "", "GET views"), "\"10105\"");
         assert_eq!(ask(client, "", "SCARD online"), "(integer) 1");
     }
 }

@@ -214,30 +214,6 @@ fn a_move_ends_if_the_new_group_has_lost_all_nodes() {
     assert_eq!(ask::<String>(&mut client, "GET key"), "value");
 }
 
-/// No member has the keys that had moved to the group, nor what it has counted since.
-#[test]
-fn a_group_that_was_removed_comes_back_with_its_keys() {
-    let cluster = start(&["main", "b", "b"]);
-    tell(&mut cluster.connect(0), &["INCRBY moved 5"]);
-    give(&cluster, (0, 16_383), 1);
-    eventually("the old group has dropped its keys", || keys(&cluster, 0) == 0);
-    let lost = [1, 2].map(|node| format!("CLUSTER FORGET {}", id_of(&cluster, node)));
-    cluster.between(&[0], &[1, 2], Way::Reset);
-    tell(&mut cluster.connect(0), &[&lost[0], &lost[1]]);
-    for node in [1, 2] {
-        tell(&mut cluster.connect(node), &["INCR moved", "INCR counted", "WAIT 1 0"]);
-    }
-    cluster.heal();
-    for node in [1, 2] {
-        eventually("the node has rejoined", || cluster.log(node).contains("rejoins"));
-    }
-    cluster.wait_for_links();
-    for node in 0..3 {
-        let values = try_ask::<Vec<i64>>(&mut cluster.connect(node), "MGET moved counted");
-        assert_eq!(values, Ok(vec![7, 2]), "node {node}");
-    }
-}
-
 /// The nodes of group `b` have no keys at first, and forward everything.
 #[test]
 fn a_client_of_any_node_uses_all_keys() {

@@ -57,6 +57,7 @@ mod removals;
 mod roles;
 mod secret;
 mod sentinel;
+mod set_aside;
 mod stale_names;
 mod status;
 mod stopping;

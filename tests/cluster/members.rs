@@ -1,8 +1,7 @@
-//! Nodes that join late, leave regularly, are removed and come back.
+//! Nodes that join late, leave regularly, or are removed.
 
 use crate::clients::{ask, members, tell};
 use crate::nodes::Cluster;
-use crate::proxy::Way;
 use crate::support::eventually;
 
 #[test]
@@ -126,65 +125,5 @@ fn a_deleted_key_with_a_deadline_is_collected_by_idle_nodes_with_snapshots() {
     tell(&mut cluster.connect(0), &["SET session 1 EX 5000", "WAIT 1 0", "DEL session"]);
     for node in 0..2 {
         eventually("it is collected", || tombstones(&cluster, node) == 0);
-    }
-}
-
-/// The removed node has missed deletions that were collected, and has counted on alone. It takes
-/// over the state of the others, and gives them its new counts.
-#[test]
-fn a_removed_node_that_had_counted_on_comes_back_with_its_counts() {
-    let cluster = Cluster::with(3, &SOON);
-    let mut client = cluster.connect(0);
-    tell(&mut client, &["INCRBY views 5", "INCRBY visits 5", "SADD online ann bob"]);
-    assert_eq!(ask::<i64>(&mut client, "WAIT 2 0"), 2);
-    let mut away = cluster.connect(2);
-    tell(&mut away, &["INCRBY views 10", "INCRBY visits 10"]);
-    assert_eq!(ask::<i64>(&mut away, "WAIT 2 0"), 2);
-    cluster.between(&[2], &[0, 1], Way::Reset);
-    eventually("it is missed", || !cluster.peer(0, 2).contains(",link=up,"));
-    tell(&mut away, &["INCRBY views 100", "INCRBY visits 100", "SADD online eve"]);
-    tell(&mut client, &["INCRBY views 1000", "DEL visits", "SREM online bob"]);
-    forget(&cluster, 0, 2);
-    for node in 0..2 {
-        eventually("it is forgotten", || cluster.peers(node).len() == 1);
-        eventually("nobody waits for it", || tombstones(&cluster, node) == 0);
-    }
-    cluster.heal();
-    cluster.wait_for_links();
-    cluster.converge();
-    for node in 0..3 {
-        let client = &mut cluster.connect(node);
-        assert_eq!(ask::<i64>(client, "GET views"), 1115, "node {node}");
-        assert_eq!(ask::<i64>(client, "GET visits"), 100, "node {node}: what DEL had not seen");
-        assert_eq!(members(client, "online"), ["ann", "eve"], "node {node}");
-    }
-}
-
-/// The node has deleted what another one wrote, so the keys do not name it.
-#[test]
-fn a_node_that_restarted_and_was_removed_comes_back_with_its_deletions() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let dir = folder.path().to_str().expect("UTF-8");
-    let flags = ["--dir", dir, "--appendonly", "yes", "--appendfsync", "always"];
-    let mut cluster = Cluster::planned(&SOON);
-    cluster.run_with(0, &flags);
-    cluster.run(1);
-    cluster.wait_for_links();
-    let mut client = cluster.connect(1);
-    tell(&mut client, &["SET plan free", "INCR visits", "SADD online ann bob"]);
-    assert_eq!(ask::<i64>(&mut client, "WAIT 1 0"), 1);
-    cluster.between(&[0], &[1], Way::Reset);
-    tell(&mut cluster.connect(0), &["DEL plan visits", "SREM online bob", "INCR views"]);
-    cluster.kill(0);
-    cluster.run_with(0, &flags);
-    forget(&cluster, 1, 0);
-    cluster.heal();
-    cluster.wait_for_links();
-    eventually("its count is back", || ask::<Option<i64>>(&mut client, "GET views") == Some(1));
-    cluster.converge();
-    for node in 0..2 {
-        let client = &mut cluster.connect(node);
-        assert_eq!(ask::<i64>(client, "EXISTS plan visits"), 0, "node {node}");
-        assert_eq!(members(client, "online"), ["ann"], "node {node}");
     }
 }

@@ -24,13 +24,13 @@ pub fn copy(from: &Path, to: &Path) {
     }
 }
 
-fn copy_of(folder: &TempDir) -> TempDir {
+pub fn copy_of(folder: &TempDir) -> TempDir {
     let copied = TempDir::new().expect("a folder");
     copy(folder.path(), copied.path());
     copied
 }
 
-fn logging_in(folder: &TempDir) -> [&str; 4] {
+pub fn logging_in(folder: &TempDir) -> [&str; 4] {
     ["--dir", folder.path().to_str().expect("UTF-8"), "--appendonly", "yes"]
 }
 
@@ -163,20 +163,19 @@ fn assert_all_counts_remain(cluster: &Cluster) {
     }
 }
 
-/// If one copy forgot the other, it would refuse node 2 for having met a removed node.
 #[test]
 fn two_copies_take_the_data_of_a_member_that_they_do_not_know() {
     let (cluster, copies) = two_copies_that_have_met(0);
     // Node 1 learns first that it is out of date.
     cluster.between(&[1], &[2], Way::Open);
     let log = || std::fs::read_to_string(copies[1].path().join("log")).expect("a log");
-    eventually("a copy rejoins", || log().contains("The node rejoins"));
+    eventually("a copy is noticed", || log().contains("is an old copy"));
     assert_all_counts_remain(&cluster);
 }
 
-/// The later copy has removed the earlier one, so both refuse node 2.
+/// The copies are from different runs, so the later one has noticed the earlier one.
 #[test]
-fn a_member_that_old_copies_refuse_keeps_its_data() {
+fn a_member_that_old_copies_do_not_know_keeps_its_data() {
     let (cluster, _copies) = two_copies_that_have_met(1);
     assert_all_counts_remain(&cluster);
 }

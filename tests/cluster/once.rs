@@ -206,19 +206,6 @@ fn a_command_counts_once_if_its_first_node_is_lost() {
     expect_once(cluster.heal());
 }
 
-/// A removed node writes its counts again under a new epoch when it rejoins.
-#[test]
-fn a_command_counts_once_if_its_first_node_is_removed_and_rejoins() {
-    let cluster = Cluster::start(3);
-    tell(&mut cluster.connect(0), &["INCRBY sold 7", "DECRBY sold 7", "WAIT 2 0"]);
-    let id: String = ask(&mut cluster.connect(0), "CLUSTER MYID");
-    cluster.between(&[0], &[1, 2], Way::Reset);
-    run_all(&cluster, 0);
-    run_all(&cluster, 1);
-    tell(&mut cluster.connect(1), &[&format!("CLUSTER FORGET {id}")]);
-    expect_once(cluster.heal());
-}
-
 /// The old group may drop the keys before it has noticed the retries.
 #[test]
 fn a_command_counts_once_if_its_key_moves() {

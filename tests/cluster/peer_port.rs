@@ -107,6 +107,7 @@ fn dialler(secret: &[u8], node: u32) -> HandshakeClient {
         kept: 0,
         epochs: Vec::new(),
         is_outdated: false,
+        lineage: None,
     };
     HandshakeClient::new(secret, [7; 32], greeting)
 }

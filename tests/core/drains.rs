@@ -1,6 +1,6 @@
 //! Drains in the two forms that tests look at.
 
-use headcount_crdt::{Delta, Key, LocalContribution};
+use headcount_crdt::{Delta, Key};
 use headcount_store::{DrainExtent, DrainTarget, Keyspace};
 
 /// A key as a drain for peers reports it.
@@ -8,7 +8,6 @@ pub struct DrainedState<'a> {
     pub db: u16,
     pub name: &'a [u8],
     pub state: &'a Key,
-    pub baseline: LocalContribution,
 }
 
 pub trait Drains {
@@ -28,11 +27,7 @@ impl Drains for Keyspace {
     fn drain_extent(&self, extent: DrainExtent, now_ms: u64, sink: &mut dyn FnMut(DrainedState)) {
         self.drain(DrainTarget::Peers { now_ms }, extent, &mut |drained| {
             let state = &drained.delta.to_key().expect("peers get states");
-            let mut baseline = drained.baseline.expect("peers get baselines").own;
-            drained
-                .delta
-                .for_each_baseline(|kind, name, own| baseline.note_member(kind, name, own));
-            sink(DrainedState { db: drained.db, name: drained.name, state, baseline });
+            sink(DrainedState { db: drained.db, name: drained.name, state });
         });
     }
 

@@ -1,9 +1,7 @@
 //! States from before and after a fold count once, and collections of many writers stay small.
 
 use headcount_base::{Replica, Stamp};
-use headcount_crdt::{
-    DeliveredWrites, Fold, FoldStep, Key, MemberDeadline, MissingWrites, RetiredWriters,
-};
+use headcount_crdt::{Fold, FoldStep, Key, MemberDeadline, RetiredWriters};
 use headcount_store::{
     BackupState, ChangeHistory, DrainExtent, DrainTarget, FoldScan, KeyRef, Keys, Keyspace,
     Missing, Mode, NotMerged,
@@ -64,8 +62,7 @@ fn backups(add: Add) -> Vec<((Key, u64), i64)> {
         store.converter().rewrite_as(writer(node), at_ms);
         let value = run(&store, at_ms, |keys, key| add(keys, key, 1));
         backups.push((backup(&store), value));
-        let fold =
-            Fold { writers: RetiredWriters::new((1..node).map(writer), Vec::new()), id: 4 * node };
+        let fold = Fold { writers: RetiredWriters::new((1..node).map(writer)), id: 4 * node };
         for foldable in FoldScan::default().step(&store, &fold, usize::MAX, at_ms) {
             for step in [FoldStep::Propose, FoldStep::Commit] {
                 foldable.fold(&store, step, &fold, at_ms);
@@ -139,8 +136,7 @@ fn a_hash_whose_fields_have_many_writers_takes_at_most_twice_the_memory() {
             };
             assert_eq!(run(&store, at_ms, edit), Ok(Some(true)));
         }
-        let fold =
-            Fold { writers: RetiredWriters::new((1..writers).map(writer), Vec::new()), id: 0 };
+        let fold = Fold { writers: RetiredWriters::new((1..writers).map(writer)), id: 0 };
         assert!(FoldScan::default().step(&store, &fold, usize::MAX, NOW_MS).is_empty());
         run(&store, NOW_MS, |keys, key| {
             let hash = keys.hash(key).ok().flatten().expect("a hash");
@@ -152,51 +148,4 @@ fn a_hash_whose_fields_have_many_writers_takes_at_most_twice_the_memory() {
         let (fresh, aged) = (memory(3, fields), memory(writers, fields));
         assert!(aged <= 2 * fresh, "{fields} fields take {aged} bytes instead of {fresh}");
     }
-}
-
-#[test]
-fn a_removed_leader_does_not_bring_its_commit() {
-    for add in SHAPES {
-        let (store, ((members, _), _)) =
-            (empty(), backups(add).into_iter().find(|it| it.1 == 3).expect("a backup"));
-        store.merge_delta(0, NAME, &members, NOW_MS);
-        let fold = Fold { writers: RetiredWriters::new((1..3).map(writer), Vec::new()), id: 0 };
-        let foldable = &FoldScan::default().step(&store, &fold, usize::MAX, NOW_MS)[0];
-        foldable.fold(&store, FoldStep::Propose, &fold, NOW_MS);
-        foldable.fold(&store, FoldStep::Commit, &fold, NOW_MS);
-        let delivered = DeliveredWrites {
-            writer: store.me(),
-            upto: Stamp::NEVER,
-            counts: None,
-            missing: MissingWrites::Deleted,
-            has_archived: false,
-        };
-        let brought =
-            store.states().get(0, NAME).expect("the key").undelivered(&delivered, &members, NOW_MS);
-        let cluster = empty();
-        [members, brought].iter().for_each(|it| _ = cluster.merge_delta(0, NAME, it, NOW_MS));
-        assert_eq!(run(&cluster, NOW_MS, |keys, key| add(keys, key, 0)), 3);
-    }
-}
-
-#[test]
-fn a_removed_node_that_has_deleted_a_count_and_counted_again_deletes_the_sum() {
-    let (all, removed, cluster) = (backups(SHAPES[0]), empty(), empty());
-    let (members, _) = &all.last().expect("a backup").0;
-    removed.converter().rewrite_as(writer(1), 0);
-    removed.merge_delta(0, NAME, &all[1].0.0, NOW_MS);
-    run(&removed, NOW_MS, |keys, key| _ = keys.delete(key));
-    run(&removed, NOW_MS, |keys, key| SHAPES[0](keys, key, 100));
-    let counts = all[1].0.0.own(writer(1));
-    let delivered = DeliveredWrites {
-        writer: writer(1),
-        upto: Stamp::at_ms(NOW_MS - 1),
-        counts: Some(&counts),
-        missing: MissingWrites::Deleted,
-        has_archived: false,
-    };
-    let brought =
-        removed.states().get(0, NAME).expect("the key").undelivered(&delivered, members, NOW_MS);
-    [members, &brought].iter().for_each(|it| _ = cluster.merge_delta(0, NAME, it, NOW_MS));
-    assert_eq!(run(&cluster, NOW_MS, |keys, key| SHAPES[0](keys, key, 0)), 102);
 }

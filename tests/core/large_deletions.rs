@@ -250,7 +250,7 @@ fn a_concurrent_fold_does_not_bring_back_a_deleted_stream() {
         _ = keys.edit_stream(key, Missing::Skip, |it| it.delete(ids.into_iter(), false))
     });
     (0..3).for_each(|_| mesh.collect(&[true; NODES]));
-    let writers = RetiredWriters::new(mesh.nodes[1..].iter().map(|it| it.me()), Vec::new());
+    let writers = RetiredWriters::new(mesh.nodes[1..].iter().map(|it| it.me()));
     let (leader, fold) = (&mesh.nodes[0], Fold { writers, id: 0 });
     let foldable = &FoldScan::default().step(leader, &fold, usize::MAX, mesh.now_ms)[0];
     foldable.fold(leader, FoldStep::Commit, &fold, mesh.now_ms);

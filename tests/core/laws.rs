@@ -8,8 +8,8 @@
 //! - `overlays` tests bits and registers that are sent as deltas until they lose their timestamps;
 //!   `cells` has single cases of them.
 //! - `parts` tests sets that are sent as deltas; `streams` does so for whole keys, their
-//!   fingerprints and their garbage collection; `planted` tests deliberate defects; `undelivered`
-//!   what a removed node brings back; `wire` the encoding of keys.
+//!   fingerprints and their garbage collection; `planted` tests deliberate defects; `wire` the
+//!   encoding of keys.
 //! - `external_writers` has the writes of servers outside the cluster.
 //! - `hashes` and `sorted_sets` have the operations on these types and rules of their own.
 //! - `limits` has the operations on limits.
@@ -36,6 +36,5 @@ mod parts;
 mod planted;
 mod sorted_sets;
 mod streams;
-mod undelivered;
 mod updates;
 mod wire;

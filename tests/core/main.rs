@@ -4,11 +4,10 @@ use headcount_testkit::{engines, faulty_storage, linearizability as checker, ran
 
 mod cpu_time;
 
-mod archived_tombstones;
+mod admission;
 mod cells;
 mod clocks;
 mod collecting;
-mod comeback;
 mod drains;
 mod flushing;
 mod folding;
@@ -40,7 +39,6 @@ mod quiet_groups;
 mod readiness;
 mod recorded_counts;
 mod records;
-mod rejoining;
 mod renewals;
 mod resp_replies;
 mod resp_requests;

@@ -307,17 +307,17 @@ fn cut_off_with_a_backup() -> (Node, Node, Payload) {
 
 fn come_back(a: &mut Node, b: &mut Node, ms: u64) {
     assert!(a.engine.administration().forget(NodeId::new(2)));
-    // It takes A some time to be certain what the members have of B's batch log.
     (ms..ms + 3_000).step_by(50).for_each(|ms| a.tick(ms));
     let ms = ms + 3_000;
-    assert!(dial(b, a, 3, ms).is_err(), "it is refused, and comes back");
+    assert!(dial(b, a, 3, ms).is_err(), "it is refused");
+    b.tick(ms);
     dial(a, b, 5, ms + 10).expect("a may come");
     dial(b, a, 6, ms + 10).expect("b may come");
     run(a, b, [5, 6], ms + 10..ms + 6_000);
 }
 
 #[test]
-fn who_comes_back_does_not_count_again_what_others_have_from_its_backup() {
+fn a_removed_node_gets_back_what_others_have_from_its_backup() {
     let (mut a, mut b, payload) = cut_off_with_a_backup();
     assert_eq!(merge(&a, b"k", &payload, 2_200), Ok(()));
     assert_eq!(a.value(b"k", 2_200), "8");
@@ -326,22 +326,11 @@ fn who_comes_back_does_not_count_again_what_others_have_from_its_backup() {
     assert_eq!([a.value(b"k", 14_000), b.value(b"k", 14_000)], ["8", "8"]);
 }
 
-#[test]
-fn what_a_node_has_brought_back_is_not_taken_from_its_backup_too() {
-    let (mut a, mut b, payload) = cut_off_with_a_backup();
-    come_back(&mut a, &mut b, 4_000);
-    assert_eq!([a.value(b"k", 14_000), b.value(b"k", 14_000)], ["8", "8"]);
-    for node in [&a, &b] {
-        assert_eq!(merge(node, b"k", &payload, 14_000), Ok(()), "it changes nothing");
-        assert_eq!(node.value(b"k", 14_000), "8");
-    }
-}
-
 /// Two nodes count 1 and 100 before they meet. Returns a backup of the second from that time, one
 /// with both counts, and one with their sum.
 fn backups_around_a_fold() -> [Payload; 3] {
     let mut nodes = [7, 8].map(|node| Node::new(node, node, WINDOW_BYTES));
-    let writers = RetiredWriters::new(nodes.iter().map(|it| it.keyspace.me()), Vec::new());
+    let writers = RetiredWriters::new(nodes.iter().map(|it| it.keyspace.me()));
     count_times(&nodes[0], b"k", 1, 5);
     count_times(&nodes[1], b"k", 100, 20);
     nodes.iter_mut().for_each(|node| node.tick(30));

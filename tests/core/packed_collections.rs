@@ -3,9 +3,8 @@
 use headcount_base::{Replica, Stamp, Tag};
 use headcount_crdt::wire::{Decoder, Encoder};
 use headcount_crdt::{
-    Collection, Compact, DeadlineRegister, DecodedState, Delta, Field, LocalContribution,
-    MemberDeadline, MemberRemoval, Members, Merged, Packed, Score, StreamPart, Tombstones, Value,
-    Visible, Write,
+    Collection, Compact, DeadlineRegister, DecodedState, Delta, Field, MemberDeadline,
+    MemberRemoval, Members, Merged, Packed, Score, StreamPart, Tombstones, Value, Visible, Write,
 };
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
@@ -119,7 +118,6 @@ struct Nodes<V: Value> {
     full: Box<Collection<V>>,
     followers: [Collection<V>; 2],
     peer: Collection<V>,
-    drained: Stamp,
     tombstones: Tombstones,
 }
 
@@ -146,7 +144,7 @@ impl<V: Edited> Nodes<V> {
                 assert_eq!(self.compact.remove(&[name], tombstones), was_in);
             }
             Op::Purge => {}
-            Op::Drain if tombstones != Tombstones::Drop => self.drain(by(ME).stamp()),
+            Op::Drain if tombstones != Tombstones::Drop => self.drain(),
             Op::Receive(name, change) if tombstones != Tombstones::Drop => {
                 let write = by(PEER);
                 self.peer.change(&write, &[name], MemberDeadline::Keep, |value| {
@@ -188,13 +186,10 @@ impl<V: Edited> Nodes<V> {
 
     /// The deltas may differ, because a full collection reports itself whole after many changes.
     /// But a peer that merges them knows the same.
-    fn drain(&mut self, now: Stamp) {
+    fn drain(&mut self) {
         let full = self.full.take_delta(ME);
         let mut compact = self.compact.take_delta(ME);
         let compact = compact.take::<V>().expect("a delta");
-        let since = self.drained;
-        assert_eq!(baselines(&compact, since), baselines(&full, since));
-        self.drained = now;
         for (follower, part) in self.followers.iter_mut().zip([&full, &*compact]) {
             assert!(follower.merge(part, self.tombstones));
         }
@@ -223,23 +218,12 @@ impl<V: Edited> Nodes<V> {
     }
 }
 
-/// The baselines that matter: those of contributions that existed at the last drain.
-fn baselines<V: Value>(part: &Collection<V>, since: Stamp) -> BTreeMap<Vec<u8>, LocalContribution> {
-    let was_there = |own: &LocalContribution| {
-        let score = own.score.as_ref().is_some_and(|score| score.opened <= since);
-        score || own.score.is_none() && own.opened <= since && own.opened != Stamp::NEVER
-    };
-    let all = part.baselines().filter(|(_, own)| was_there(own));
-    all.map(|(name, own)| (name.to_vec(), own.clone())).collect()
-}
-
 fn run<V: Edited>(ops: &[(u64, Op)], tombstones: Tombstones) {
     let mut nodes: Nodes<V> = Nodes {
         compact: Compact::default(),
         full: Box::default(),
         followers: Default::default(),
         peer: Collection::default(),
-        drained: Stamp::NEVER,
         tombstones,
     };
     let mut now_ms = START_MS;

@@ -33,7 +33,6 @@ fn node(id: u32) -> Node {
         tick_ms: 5,
         window_bytes: 64 << 20,
         unsent_kept_ms: 1_000,
-        notes_max: 1 << 20,
         garbage_budget_bytes: 16 << 20,
         folds_writers: true,
         page: headcount_replication::PageSize::USUAL,

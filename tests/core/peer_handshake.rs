@@ -6,9 +6,7 @@ use headcount_replication::handshake::{
     Challenged, Greeted, HANDSHAKE_LIMIT_BYTES, HandshakeClient, HandshakeError, HandshakeServer,
     Nonce, Proven, Rejected,
 };
-use headcount_replication::{
-    EncodedFrame, FrameReader, Greeting, PeerFrame, PeerRefusal, RemovalNotice, Resume,
-};
+use headcount_replication::{EncodedFrame, FrameReader, Greeting, PeerFrame, PeerRefusal, Resume};
 use proptest::{collection::vec, prelude::*, sample::Index};
 
 const DIALLER: Nonce = [1; 32];
@@ -33,6 +31,7 @@ fn greeting(node: u32) -> Greeting {
         kept: 0,
         epochs: Vec::new(),
         is_outdated: false,
+        lineage: Some(Default::default()),
     }
 }
 
@@ -94,15 +93,7 @@ fn peers_with_one_secret_learn_who_the_other_is() {
 
 #[test]
 fn a_refusal_arrives_with_its_reason() {
-    let refusals = [
-        PeerRefusal::Myself,
-        PeerRefusal::SameId,
-        PeerRefusal::Removed(Box::new(RemovalNotice {
-            settled: true,
-            latest: 9,
-            ..RemovalNotice::default()
-        })),
-    ];
+    let refusals = [PeerRefusal::Myself, PeerRefusal::SameId, PeerRefusal::Verdict(Box::default())];
     for refusal in refusals {
         let (challenged, proven) = proven();
         let error = challenged.answered(&sent(&proven.refusal(&refusal))).expect_err("refused");
@@ -131,7 +122,7 @@ fn an_acceptor_without_the_secret_is_not_believed() {
     assert_eq!(error, HandshakeError::Secret);
     // Its refusal is not believed either, unless the reason is one that needs no proof.
     let (challenged, _, _) = self::proof("secret", "none");
-    let removed = PeerRefusal::Removed(Box::default());
+    let removed = PeerRefusal::Verdict(Box::default());
     let error = challenged.answered(&sent(&proven.refusal(&removed))).expect_err("refused");
     assert_eq!(error, HandshakeError::Secret);
 }

@@ -5,7 +5,7 @@ use crate::drains::Drains;
 use crate::store_replication::mesh::Mesh;
 use headcount_base::decimal::Decimal;
 use headcount_config::Config;
-use headcount_crdt::{Field, Kind};
+use headcount_crdt::Field;
 use headcount_store::{HashEdit, KeyRef, Keys, MINUTE_MS, Missing, Mode, Resolution, Scope};
 use proptest::prelude::*;
 
@@ -208,9 +208,8 @@ fn only_a_batch_with_a_new_deadline_repeats_the_counts_of_other_nodes() {
     }
 }
 
-/// A removed node needs the baseline to tell which of its counts the cluster lacks.
 #[test]
-fn a_batch_has_the_count_of_its_node_alone_and_its_baseline() {
+fn a_batch_has_the_count_of_its_node_alone() {
     for age in AGES {
         let mut world = World::new(age);
         [5, 7].into_iter().for_each(|by| world.run(&Step::Count(1, by)));
@@ -220,10 +219,9 @@ fn a_batch_has_the_count_of_its_node_alone_and_its_baseline() {
             let only = drained.state.only_incarnation().expect("one incarnation");
             let field = only.members::<Field>().and_then(|hash| hash.get(&minute));
             let counter = field.map_or_else(|| only.counter().clone(), |it| it.to_counter());
-            let before = drained.baseline.member(Kind::Hash, &minute).unwrap_or(&drained.baseline);
             let cells: Vec<_> = counter.cells().map(|(by, cell)| (by.node, cell.added())).collect();
-            sent.push((cells, before.added));
+            sent.push(cells);
         });
-        assert_eq!(sent, [(vec![(2, 13)], 1), (vec![(2, 13)], 1)], "{age} fields");
+        assert_eq!(sent, [[(2, 13)]; 2], "{age} fields");
     }
 }

@@ -10,7 +10,9 @@ use headcount_log::{
     LogIdentity, LogSettings, LogWriter, RecordKind, Recovered, Storage, find, replay,
 };
 use headcount_replication::batch::{AnswerKind, Deltas, StatesHead};
-use headcount_replication::{JournalReplay, Now, ReplicationEngine, ReplicationSettings};
+use headcount_replication::{
+    JournalReplay, Now, ReplicaState, ReplicationEngine, ReplicationSettings,
+};
 use headcount_store::{ChangeHistory, KeyRef, Keyspace, Missing, Mode};
 use headcount_testkit::properties::records::{
     DATABASES, NOW_MS, Record, are_taken_or_refused, empty, is_a_state, states_are_taken_or_refused,
@@ -123,7 +125,8 @@ fn written() -> Vec<Record> {
     records.push((STATES, deltas().finish(&head)));
     let memory = records.iter().find(|(kind, _)| *kind == MEMORY).expect("a memory").1.clone();
     let states = postcard::to_stdvec(&(3u32, deltas().finish(&()))).expect("plain");
-    records.push((FRESH_STATE, [memory, states].concat()));
+    let (memory, _): (ReplicaState, _) = postcard::take_from_bytes(&memory).expect("a state");
+    records.push((FRESH_STATE, [postcard::to_stdvec(&memory).expect("plain"), states].concat()));
     // Earlier builds recorded removed keys like this, the first ones without a batch.
     let evicted = postcard::to_stdvec(&[(0u16, &b"count"[..])].to_vec()).expect("plain");
     let is_batch = |(kind, _): &&Record| *kind == BATCH | OWN;

@@ -3,7 +3,7 @@
 
 use crate::collecting::Collecting;
 use crate::drains::Drains;
-use headcount_base::{Name, Replica};
+use headcount_base::Replica;
 use headcount_crdt::{Deadline, GcEpoch, MemberDeadline};
 use headcount_store::{
     AccessError, ChangeHistory, HashEdit, KeyRef, Keyspace, ListedKey, Missing, Mode, Scope,
@@ -296,34 +296,25 @@ fn what_two_nodes_begin_after_an_end_counts_on_both() {
     assert_eq!(digests(&a), digests(&b));
 }
 
-/// After CLUSTER RESET a node continues as another replica, with what clients have written since.
+/// After CLUSTER RESET a node continues as another replica, without keys or tombstones.
 #[test]
-fn a_new_memory_holds_and_tells_what_it_was_given() {
+fn a_new_memory_has_and_tells_nothing_of_the_old_one() {
     let (a, b) = (node(1), node(2));
     let renewed = Replica { node: 1, epoch: 2 };
     delete_some(&a);
     assert_eq!(add(&a, b"k", 5, START_MS), Ok(5));
     edit(&a, b"members", &[b"x", b"y"], &[], MemberDeadline::Keep);
-    a.converter().change_replica_id(renewed, LATER_MS, |held| {
-        let keep = |name| {
-            (0, Name::from_slice(name), held.states().replicated(key(name)).expect("it is there"))
-        };
-        [&b"k"[..], b"members"].map(keep).to_vec()
-    });
+    a.converter().change_replica_id(renewed, LATER_MS);
     assert_eq!(a.me(), renewed);
     assert_eq!(a.collector().tombstones_waiting(), 0);
-    assert_eq!(a.open(Scope::Scan, Mode::Shared, LATER_MS).listing().len(0), 2);
-    assert_eq!(a.keys_dirty(), 2);
-    assert_eq!(add(&a, b"k", 1, LATER_MS), Ok(6));
+    assert_eq!(a.open(Scope::Scan, Mode::Shared, LATER_MS).listing().len(0), 0);
+    assert_eq!(add(&a, b"k", 1, LATER_MS), Ok(1));
     spread(&[&a, &b], LATER_MS);
-    assert_eq!(text(&b, b"k", LATER_MS).as_deref(), Some("6"));
+    assert_eq!(text(&b, b"k", LATER_MS).as_deref(), Some("1"));
     assert_eq!(digests(&a), digests(&b));
-    let members = b.open(key(b"members"), Mode::Shared, LATER_MS);
-    assert_eq!(members.set(key(b"members")).map(|set| set.map(|set| set.len())), Ok(Some(2)));
     let state = b.states().get(0, b"k").expect("it was told");
-    let living = state.incarnations()[0].counter().cells().filter(|(_, slot)| !slot.is_reset());
-    let replicas: Vec<Replica> = living.map(|(replica, _)| replica).collect();
-    assert_eq!(replicas, [Replica { epoch: 1, ..renewed }, renewed], "each has a slot");
+    let cells = state.incarnations()[0].counter().cells();
+    assert_eq!(cells.map(|(replica, _)| replica).collect::<Vec<_>>(), [renewed]);
 }
 
 /// In Redis a key that loses its last member is deleted together with its deadline.

@@ -310,7 +310,7 @@ impl Reading {
                 .drop_stable(&keyspace.collector().expired_keys(&keys, None), now_ms);
             let mut drained = Vec::new();
             keyspace.drain_states(now_ms, &mut |sent| {
-                drained.push((sent.db, sent.name.to_vec(), sent.baseline, sent.state.clone()));
+                drained.push((sent.db, sent.name.to_vec(), sent.state.clone()));
             });
             drained.sort_by(|one, other| (one.0, &one.1).cmp(&(other.0, &other.1)));
             drained

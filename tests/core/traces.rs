@@ -5,8 +5,8 @@ mod describe;
 
 use crate::engines::{Node, at, deliver, dial, settings};
 use describe::Describer;
-use headcount_base::{NodeId, key_slot};
-use headcount_replication::{ConnectionId, PeerRefusal, ReplicationSettings, Sender};
+use headcount_base::key_slot;
+use headcount_replication::{ConnectionId, ReplicationSettings, Sender};
 use std::error::Error;
 
 const TICK_MS: u64 = 50;
@@ -16,15 +16,8 @@ enum Command {
     /// Starts one node of each of these groups, numbered from 1, and connects them.
     Cluster(Vec<String>),
     Incr(usize, String),
-    Del(usize, String),
     /// Shows a key on all nodes.
     Get(String),
-    /// Closes all connections of a node.
-    Isolate(usize),
-    /// Has one node dial another one.
-    Dial(usize, usize),
-    /// Has the first node remove the second one.
-    Forget(usize, u32),
     /// Has a node move the slot of a key to a group.
     Move(usize, String, String),
     /// Lets this number of milliseconds pass.
@@ -49,20 +42,9 @@ impl Cluster {
         ways.filter(|(from, to)| from != to).collect()
     }
 
-    fn dial(&mut self, from: usize, to: usize) -> String {
+    fn dial(&mut self, from: usize, to: usize) {
         let [one, other] = self.nodes.get_disjoint_mut([from - 1, to - 1]).expect("two nodes");
-        let incarnation = one.engine.settings().incarnation;
-        let answer = match dial(one, other, connection(from, to), self.now_ms) {
-            Ok(()) => "accepted".to_owned(),
-            Err(PeerRefusal::Removed(refusal)) => {
-                let held: Vec<u64> = refusal.batch_logs.iter().map(|stream| stream.held).collect();
-                format!("refused: removed, and the members hold its batch log up to batch {held:?}")
-            }
-            Err(refusal) => format!("refused: {refusal}"),
-        };
-        let is_new = one.engine.settings().incarnation != incarnation;
-        let note = if is_new { format!("n{from} is a new incarnation\n") } else { String::new() };
-        format!("n{from} dials n{to}: {answer}\n{note}")
+        dial(one, other, connection(from, to), self.now_ms).expect("it is admitted");
     }
 
     fn run(&mut self, ms: u64) -> String {
@@ -127,24 +109,11 @@ impl goldenscript::Runner for Cluster {
                     )
                 };
                 self.nodes = groups.iter().zip(1..).map(start).collect();
-                self.ways().into_iter().for_each(|(from, to)| drop(self.dial(from, to)));
+                self.ways().into_iter().for_each(|(from, to)| self.dial(from, to));
                 Cluster::run(self, 2_000);
             }
             Command::Incr(node, key) => self.nodes[node - 1].count(key.as_bytes(), now_ms),
-            Command::Del(node, key) => self.nodes[node - 1].delete(key.as_bytes(), now_ms),
             Command::Get(key) => return Ok(self.show(key)),
-            Command::Isolate(node) => {
-                for (from, to) in self.ways().into_iter().filter(|way| way.0 == *node) {
-                    let connections = [connection(from, to), connection(to, from)];
-                    [from, to]
-                        .iter()
-                        .for_each(|end| self.nodes[end - 1].closed(&connections, now_ms));
-                }
-            }
-            Command::Dial(from, to) => return Ok(self.dial(*from, *to)),
-            Command::Forget(on, node) => {
-                assert!(self.nodes[on - 1].engine.administration().forget(NodeId::new(*node)))
-            }
             Command::Move(on, key, group) => {
                 let Node { engine, keyspace } = &mut self.nodes[on - 1];
                 let slots = [key_slot(key.as_bytes())].into_iter().collect();
@@ -154,11 +123,6 @@ impl goldenscript::Runner for Cluster {
         }
         Ok(String::new())
     }
-}
-
-#[test]
-fn a_removed_node_rejoins() -> std::io::Result<()> {
-    goldenscript::run(&mut Cluster::default(), "traces/rejoin")
 }
 
 #[test]

@@ -7,9 +7,7 @@ use crate::engines::{Node as Peer, WINDOW_BYTES, dial, run, settings};
 use crate::laws::node::{Node, START_MS, string_at};
 use headcount_base::clock::Clock;
 use headcount_base::{Replica, Stamp};
-use headcount_crdt::{
-    Deadline, DeliveredWrites, Key, Kind, MemberDeadline, MissingWrites, Tombstones,
-};
+use headcount_crdt::{Deadline, Key, Kind, MemberDeadline, Tombstones};
 use headcount_replication::message::{KIND_BATCH, KIND_STATES};
 use headcount_replication::{PeerRefusal, ReplicationSettings};
 use headcount_store::{ChangeHistory, KeyRef, Keyspace, Mode, Scope};
@@ -266,7 +264,7 @@ fn trap_4_nor_does_a_member_whose_tail_was_lost() {
 
 /// The others no longer wait for the absent member, and drop tombstones that it has never seen.
 #[test]
-fn trap_5_a_member_away_too_long_brings_back_no_dead_and_loses_no_count() {
+fn trap_5_a_removed_member_brings_back_no_dead() {
     let forget_after_ms = 5_000;
     let [mut a, mut b] = [1, 2]
         .map(|node| Peer::with(ReplicationSettings { forget_after_ms, ..settings(node, node) }, 0));
@@ -291,40 +289,15 @@ fn trap_5_a_member_away_too_long_brings_back_no_dead_and_loses_no_count() {
     }
     assert_eq!(a.tombstones(10_000), 0);
     assert_eq!(b.value(b"gone", 10_000), "2");
-    assert!(matches!(dial(&mut b, &mut a, 3, 10_000), Err(PeerRefusal::Removed { .. })));
+    assert!(matches!(dial(&mut b, &mut a, 3, 10_000), Err(PeerRefusal::Verdict(_))));
+    b.tick(10_050);
     dial(&mut b, &mut a, 4, 10_100).expect("b may come anew");
     dial(&mut a, &mut b, 5, 10_100).expect("a may come");
     run(&mut a, &mut b, [5, 4], 10_100..12_000);
     for node in [&a, &b] {
         let values = [&b"views"[..], b"visits", b"gone"].map(|name| node.value(name, 12_000));
-        assert_eq!(values, ["4", "1", ""]);
+        assert_eq!(values, ["3", "", ""]);
     }
-}
-
-/// The node takes over the others' state, and merges what only it had.
-#[test]
-fn trap_5_who_was_forgotten_says_again_what_nobody_heard() {
-    let (mut a, mut b) = (Node::new(1), Node::new(2));
-    incr(&mut a, 1, 1);
-    b.merge(&a.key);
-    let (heard, since) = (a.key.own(a.replica), a.key.max_stamp());
-    incr(&mut a, 2, 4);
-    incr(&mut b, 3, 16);
-    let (writer, missing) = (a.replica, MissingWrites::Deleted);
-    a.replica.epoch = 2;
-    let delivered =
-        DeliveredWrites { writer, upto: since, counts: Some(&heard), missing, has_archived: false };
-    let again = a.key.undelivered(&delivered, &b.key, 0);
-    a.key = Key::default();
-    a.merge(&b.key);
-    a.merge(&again);
-    assert_eq!(string_at(&a.key, 10).as_deref(), Some("21"));
-    converge(&mut [&mut a, &mut b]);
-    assert_eq!(string_at(&b.key, 10).as_deref(), Some("21"));
-    // Later counts continue from there.
-    incr(&mut a, 11, 64);
-    b.merge(&a.key);
-    assert_eq!(string_at(&b.key, 12).as_deref(), Some("85"));
 }
 
 /// The node whose clock is ahead starts a new incarnation, while the other one still counts in the

@@ -2,8 +2,7 @@
 
 use crate::engines::mesh::Mesh;
 use crate::engines::{Node, WINDOW_BYTES, at, dial, hand_over, run, settings};
-use headcount_base::NodeId;
-use headcount_replication::{Copies, FrameReader, InputFault, PeerRefusal, ReplicationSettings};
+use headcount_replication::{Copies, FrameReader, InputFault, ReplicationSettings};
 
 /// Returns how many tombstones two nodes still have, five minutes after one of them crashed, was
 /// restarted and a key was deleted. With a `gap`, the other node had a batch of the crashed one but
@@ -58,50 +57,6 @@ fn an_expired_key_is_kept_until_a_paused_peer_has_marked_it_stable() {
     assert_eq!(a.tombstones(500_000) + b.tombstones(500_000), 0);
 }
 
-/// B pulls a key with a change that A has not drained yet, and then removes A. When A rejoins, it
-/// must not write that change again.
-#[test]
-fn what_was_pulled_before_it_was_drained_is_not_written_again() {
-    let mut seen = 0;
-    for later_ms in 0..40 {
-        let (mut a, mut b) = (Node::new(1, 1, 1), Node::new(2, 2, WINDOW_BYTES));
-        for ms in [5, 10] {
-            a.count(b"y", ms);
-            a.tick(ms);
-        }
-        a.count(b"z", 20);
-        a.tick(1_100);
-        dial(&mut a, &mut b, 1, 1_101).expect("a may come");
-        dial(&mut b, &mut a, 2, 1_101).expect("b may come");
-        for ms in 1_105..1_200 {
-            a.tick(ms);
-            b.tick(ms);
-            hand_over(&mut a, &mut b, 1, ms);
-            if ms == 1_105 + later_ms {
-                a.count(b"y", ms);
-            }
-            hand_over(&mut b, &mut a, 2, ms);
-            hand_over(&mut a, &mut b, 1, ms);
-            if !b.value(b"y", ms).is_empty() {
-                break;
-            }
-        }
-        if b.value(b"y", 1_200) != "3" || a.value(b"y", 1_200) != "3" {
-            continue;
-        }
-        seen += 1;
-        a.closed(&[1, 2], 1_401);
-        b.closed(&[1, 2], 1_401);
-        assert!(b.engine.administration().forget(NodeId::new(1)));
-        assert!(matches!(dial(&mut a, &mut b, 3, 1_500), Err(PeerRefusal::Removed(_))));
-        if let Some(state) = a.keyspace.states().get(0, b"y") {
-            b.keyspace.merge_delta(0, b"y", &state, at(1_600).wall_ms.get());
-        }
-        assert_eq!(b.value(b"y", 1_700), "3", "counted {later_ms} ms later");
-    }
-    assert!(seen > 0, "no schedule had the change pulled in time");
-}
-
 /// The node's keys are deleted before the reset, and the nodes that it meets afterwards must not
 /// get these deletions.
 #[test]
@@ -116,8 +71,8 @@ fn who_resets_after_a_flush_takes_nothing_away() {
     // The deletion is not drained yet when the reset begins.
     b.delete(b"k", 1_001);
     b.engine.administration().reset(&b.keyspace, false, at(1_001));
-    b.count(b"later", 1_002);
     b.tick(1_400);
+    b.count(b"later", 1_402);
     dial(&mut b, &mut a, 4, 1_500).expect("it is another memory");
     dial(&mut a, &mut b, 3, 1_500).expect("a may come");
     run(&mut a, &mut b, [3, 4], 1_500..4_000);

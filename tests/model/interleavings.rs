@@ -210,11 +210,10 @@ fn no_two_scopes_wait_for_each_other() {
 struct Peer(BTreeMap<(u16, Vec<u8>), Key>);
 
 impl Peer {
-    /// Receives a drain. Its earlier contribution must be what the last drain had.
+    /// Receives a drain.
     fn hear(&mut self, keyspace: &Keyspace) {
         keyspace.drain(DrainTarget::Peers { now_ms: NOW_MS }, DrainExtent::Whole, &mut |drained| {
             let known = self.0.entry((drained.db, drained.name.to_vec())).or_default();
-            assert_eq!(drained.baseline.map(|it| it.own), Some(known.own(ME)));
             let delta = drained.delta.to_key().expect("peers get states");
             known.merge(&delta, headcount_crdt::Tombstones::KEEP);
         });

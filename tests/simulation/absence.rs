@@ -24,7 +24,7 @@ fn groups_collect_without_absent_members() {
 }
 
 #[test]
-fn a_side_that_was_removed_brings_its_writes() {
+fn a_side_that_was_removed_brings_nothing_back() {
     explore("a_side_that_was_removed", &ABSENCES_AND_REMOVALS);
 }
 

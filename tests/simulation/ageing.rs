@@ -5,6 +5,7 @@ mod billing;
 mod costs;
 mod counts;
 mod feeds;
+mod months;
 mod retries;
 mod voters;
 
@@ -39,5 +40,6 @@ fn wait_for_all(cluster: &mut SimulatedCluster) {
             return;
         }
     }
-    panic!("the nodes do not meet");
+    let standoffs = Vec::from_iter((0..NODES).map(|node| cluster.status(node).standoff));
+    panic!("the nodes do not meet: {standoffs:?}");
 }

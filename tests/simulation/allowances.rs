@@ -27,15 +27,15 @@ fn usage(has_faults: bool, allowance: Allowance, uses: usize) -> Usage {
 fn only_what_a_check_needs_is_counted() {
     let counted = |passes: fn([bool; 3]) -> bool| {
         let tolerance = Tolerance::default();
-        let ask = || [LostWrites, LostGroup, Revived].map(|it| tolerance.allows(it));
+        let ask = || [LostWrites, LostGroup, LostTrim].map(|it| tolerance.allows(it));
         let verdict = tolerance.judge(|| passes(ask()).then_some(()).ok_or(()));
         assert_eq!(ask(), [true; 3], "the next check has all allowances again");
         verdict.map(|()| tolerance.usage(0).uses.into_keys().collect::<Vec<_>>())
     };
     assert_eq!(counted(|_| true), Ok(vec![]));
     assert_eq!(counted(|[a, b, _]| a || b), Ok(vec![LostWrites]));
-    assert_eq!(counted(|[a, b, c]| a && b || c), Ok(vec![Revived]));
-    assert_eq!(counted(|[a, b, c]| a && b && c), Ok(vec![LostWrites, LostGroup, Revived]));
+    assert_eq!(counted(|[a, b, c]| a && b || c), Ok(vec![LostTrim]));
+    assert_eq!(counted(|[a, b, c]| a && b && c), Ok(vec![LostWrites, LostGroup, LostTrim]));
     assert_eq!(counted(|[a, ..]| !a), Err(()));
 }
 
@@ -77,11 +77,11 @@ fn nothing_may_be_lost_without_a_fault() {
 #[test]
 fn a_series_fails_if_chance_does_not_explain_its_rate() {
     let passes = |needing: usize, runs: usize| {
-        let mut series = Series { runs: vec![usage(true, LateWrite, 1); needing] };
+        let mut series = Series { runs: vec![usage(true, LostPeaks, 1); needing] };
         series.runs.resize(runs, Usage::default());
         series.check().is_ok()
     };
-    let permille = LateWrite.row().budget.permille;
+    let permille = LostPeaks.row().budget.permille;
     assert!(passes(0, 0) && passes(1, 1) && passes(3, 12) && passes(3 * permille + 10, 3_000));
     assert!(!passes(12, 12) && !passes(6 * permille, 3_000));
 }
@@ -97,8 +97,8 @@ fn a_census_fails_if_an_allowance_is_unused() {
     let line = |it: &Allowance| census::line("counts", 7, &usage(true, *it, 1));
     let check = |lines: String| Census::parse(&lines)?.check();
     assert_eq!(check(Allowance::ALL.iter().map(line).collect()), Ok(()));
-    let error = check(Allowance::ALL.iter().filter(|it| **it != Revived).map(line).collect());
-    assert!(error.is_err_and(|it| it.starts_with("no run has needed [Revived]")));
+    let error = check(Allowance::ALL.iter().filter(|it| **it != LostTrim).map(line).collect());
+    assert!(error.is_err_and(|it| it.starts_with("no run has needed [LostTrim]")));
     let error = check("counts 7 true 1 Other=1".to_owned());
     assert!(error.is_err_and(|it| it.ends_with("there is no allowance Other")));
 }

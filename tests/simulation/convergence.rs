@@ -3,17 +3,12 @@
 
 use crate::simulator::plan::{Action, Command, Fault, MemberTtl};
 use crate::simulator::profile::Profile;
-use crate::simulator::runner::{explore, replay, run};
+use crate::simulator::runner::{explore, replay};
 use headcount_crdt::Deadline;
 
 #[test]
 fn all_nodes_end_with_what_the_table_says() {
     explore("convergence", &Profile::ALL);
-}
-
-#[test]
-fn a_receiver_that_was_removed_cannot_tell_what_was_delivered() {
-    assert_eq!(run(&Profile::ALL.plan(69_002_674)).err(), None);
 }
 
 /// Each node has seen a batch that the announcements of the others do not cover.

@@ -85,40 +85,6 @@ fn lag_is_right_after_a_trim_that_has_missed_an_entry() {
     replay(&DELIVERY_AND_MOVES, 7_001_903, &steps);
 }
 
-/// A member holds a batch by a round that began before the next one. Both batches have left the
-/// window, and the node is removed.
-#[test]
-fn an_entry_that_was_added_during_a_round_comes_back_with_its_node() {
-    let steps = [
-        (1_356, Action::Command(0, Command::Delivery { dice: 467_679_342_185_475_972 })),
-        (2_951, Action::Command(1, Command::Delivery { dice: 3_537_558_721_733_334_573 })),
-        (2_995, Action::Command(1, Command::Delivery { dice: 1_192_248_834_272_518_272 })),
-        (3_056, Action::Fault(Fault::Split { side: 18 })),
-        (9_362, Action::Fault(Fault::Heal)),
-    ];
-    replay(&DELIVERY_AND_AWAY, 9_001_611, &steps);
-}
-
-/// A trimmed entry comes back with a node that has restarted. The group has passed it.
-#[test]
-fn a_group_does_not_get_a_trimmed_entry_that_comes_back() {
-    let steps = [
-        (1_403, Action::Command(0, Command::Delivery { dice: 17_904_711_011_473_382_506 })),
-        (1_447, Action::Command(0, Command::Delivery { dice: 13_823_091_040_429_437_444 })),
-        (1_577, Action::Fault(Fault::Split { side: 1 })),
-        (1_584, Action::Command(0, Command::Delivery { dice: 11_425_721_164_967_555_899 })),
-        (2_025, Action::Fault(Fault::Persist { node: 0 })),
-        (2_130, Action::Command(1, Command::Delivery { dice: 17_038_626_731_434_622_650 })),
-        (2_429, Action::Command(2, Command::Delivery { dice: 2_326_776_441_374_367_697 })),
-        (2_810, Action::Fault(Fault::Kill { node: 0 })),
-        (5_627, Action::Fault(Fault::Persist { node: 2 })),
-        (5_746, Action::Fault(Fault::Persist { node: 1 })),
-        (6_056, Action::Fault(Fault::Persist { node: 3 })),
-        (7_210, Action::Fault(Fault::Save { node: 3 })),
-    ];
-    replay(&DELIVERY_AND_AWAY, 10_102_385, &steps);
-}
-
 /// A late entry splits the note on two others, next to the id of a deleted entry at which a reader
 /// has stopped.
 #[test]
@@ -180,45 +146,6 @@ fn an_entry_that_is_repeated_beyond_a_gap_counts_once_for_the_lag() {
         (3_897, Action::Command(0, Command::Delivery { dice: 18_201_059_528_850_992_803 })),
     ];
     replay(&DELIVERY_AND_MOVES, 10_601_951, &steps);
-}
-
-/// The only member that has the last batch of a removed node refuses it, and crashes before the
-/// batch is on its disk. The node must not have dropped it as delivered.
-#[test]
-fn a_removed_node_keeps_what_no_member_has_durably() {
-    let steps = [
-        (1_397, Action::Command(2, Command::Delivery { dice: 15_915_939_835_652_681_664 })),
-        (1_438, Action::Command(2, Command::Delivery { dice: 4_545_369_572_286_673_419 })),
-        (1_449, Action::Command(2, Command::Delivery { dice: 13_866_076_410_801_948_247 })),
-        (1_488, Action::Command(3, Command::Delivery { dice: 3_431_455_399_376_986_161 })),
-        (1_609, Action::Command(2, Command::Delivery { dice: 16_529_922_962_162_214_175 })),
-        (1_612, Action::Command(2, Command::Delivery { dice: 15_675_491_587_618_580_281 })),
-        (1_617, Action::Command(3, Command::Delivery { dice: 5_164_378_524_046_018_829 })),
-        (1_664, Action::Command(2, Command::Delivery { dice: 14_199_283_118_427_236_923 })),
-        (1_666, Action::Fault(Fault::Split { side: 1 })),
-        (1_828, Action::Command(1, Command::Delivery { dice: 11_368_568_191_828_856_427 })),
-        (2_073, Action::Fault(Fault::Forget { on: 0, node: 3 })),
-        (2_087, Action::Command(1, Command::Delivery { dice: 8_710_164_872_298_100_290 })),
-        (2_232, Action::Command(3, Command::Delivery { dice: 2_913_000_806_544_347_071 })),
-        (2_272, Action::Fault(Fault::Heal)),
-        (2_914, Action::Fault(Fault::Kill { node: 1 })),
-    ];
-    replay(&DELIVERY_AND_AWAY, 10_603_113, &steps);
-}
-
-/// Node 0 brings back an entry that IDMP had removed. The reader of node 3 had stopped there.
-#[test]
-fn a_reader_may_lose_its_place_when_a_repeated_entry_comes_back() {
-    let steps = [
-        (740, Action::Command(3, Command::Delivery { dice: 10_775_457_875_594_802_794 })),
-        (752, Action::Command(0, Command::Delivery { dice: 14_459_340_492_577_636_794 })),
-        (1_749, Action::Command(0, Command::Delivery { dice: 8_089_552_801_893_215_726 })),
-        (2_513, Action::Command(2, Command::Delivery { dice: 2_679_318_973_561_053_761 })),
-        (2_723, Action::Command(3, Command::Delivery { dice: 14_798_666_565_400_417_584 })),
-        (2_762, Action::Fault(Fault::Split { side: 1 })),
-        (9_192, Action::Fault(Fault::Heal)),
-    ];
-    replay(&DELIVERY_AND_AWAY, 12_202_072, &steps);
 }
 
 /// Only a node that is then removed gets the later count, whose writer loses it in a crash.

@@ -44,7 +44,7 @@ fn open_batches_reach_the_groups_that_get_their_slots() {
 }
 
 #[test]
-fn a_removed_node_brings_what_its_redo_file_had() {
+fn redo_files_bring_back_nothing_after_a_removal() {
     explore("kills and removals", AWAY_AND_RESTARTED);
 }
 

@@ -7,7 +7,7 @@ use crate::simulator::plan::{Action, Command, Fault, MemberTtl};
 use crate::simulator::profiles::{
     MOVES, MOVES_AND_AWAY, MOVES_AND_LOSSES, MOVES_OF_THREE, MOVES_OF_THREE_AND_AWAY,
 };
-use crate::simulator::runner::{explore, replay, run};
+use crate::simulator::runner::{explore, replay};
 #[cfg(debug_assertions)]
 use headcount_base::planted::Bug;
 use headcount_crdt::Deadline;
@@ -33,40 +33,12 @@ fn keys_move_while_nodes_are_removed() {
 }
 
 #[test]
-fn a_write_of_a_removed_node_ends_with_the_deadline_that_it_has_adopted() {
-    assert_eq!(run(&MOVES_AND_AWAY.plan(72_002_231)).err(), None);
-}
-
-#[test]
 fn keys_move_while_whole_groups_are_removed() {
     explore("whole_groups", &MOVES_OF_THREE_AND_AWAY);
 }
 
 fn count(node: usize, key_id: usize) -> Action {
     Action::Command(node, Command::Count { key_id, down: false })
-}
-
-/// Nodes of the other group have received the batch, but not the key in it.
-#[test]
-fn a_removed_node_writes_again_what_its_own_group_lacks() {
-    let steps = [
-        (1_880, Action::Fault(Fault::Cut { from: 0, to: 2 })),
-        (2_985, count(0, 4)),
-        (3_035, Action::Fault(Fault::Forget { on: 3, node: 0 })),
-    ];
-    replay(&MOVES_AND_AWAY, 7, &steps);
-}
-
-/// All members had confirmed the batch before the other node of the group became one.
-#[test]
-fn a_removed_node_writes_again_what_only_other_groups_had_confirmed() {
-    let steps = [
-        (723, Action::Fault(Fault::Cut { from: 2, to: 0 })),
-        (906, count(0, 13)),
-        (2_600, Action::Fault(Fault::Heal)),
-        (2_829, Action::Fault(Fault::Forget { on: 1, node: 0 })),
-    ];
-    replay(&MOVES_AND_AWAY, 2_077, &steps);
 }
 
 /// A node has just joined the group, and has not fetched the keys that had moved there.
@@ -95,29 +67,6 @@ fn a_move_that_is_cancelled_too_late_loses_nothing() {
     replay(&MOVES_OF_THREE_AND_AWAY, 10_988, &steps);
 }
 
-/// A node learns that its data is out of date while its greetings are on their way.
-#[test]
-fn a_node_asks_to_be_removed_also_those_that_have_just_admitted_it() {
-    let steps = [
-        (192, Action::Fault(Fault::Pause { node: 3, for_ms: 2_357 })),
-        (1_492, Action::Fault(Fault::Forget { on: 0, node: 1 })),
-        (2_468, count(0, 13)),
-    ];
-    replay(&MOVES_AND_AWAY, 1_002_280, &steps);
-}
-
-/// The other group gets the deadline without the key's value.
-#[test]
-fn a_deadline_that_a_removed_node_brings_stays() {
-    let steps = [
-        (3_309, count(3, 0)),
-        (3_653, Action::Fault(Fault::Split { side: 4 })),
-        (4_238, Action::Command(2, Command::Expire { key_id: 0, in_ms: Some(1_000_000_000) })),
-        (9_948, Action::Fault(Fault::Heal)),
-    ];
-    replay(&MOVES_AND_AWAY, 12, &steps);
-}
-
 #[cfg(debug_assertions)]
 #[test]
 fn a_move_that_some_have_not_joined_is_found() {
@@ -130,9 +79,9 @@ fn collecting_while_keys_move_is_found() {
     assert_found(Bug::CollectsDuringMoves, &MOVES, 38);
 }
 
-/// Two sides that never met have both met a node that was removed, and refuse each other for it.
+/// Two sides that never met have both met a node that was removed.
 #[test]
-fn of_two_sides_that_refuse_each_other_one_rejoins() {
+fn two_sides_that_have_met_a_removed_node_merge() {
     let steps = [
         (182, Action::Fault(Fault::CopyDisk { node: 0 })),
         (724, Action::Fault(Fault::RestoreDisk { node: 0 })),
@@ -158,9 +107,9 @@ fn a_key_whose_drop_was_not_durable_stays_deleted() {
     replay(&MOVES_AND_LOSSES, 6_001_916, &steps);
 }
 
-/// A node without a log is killed just after it has rejoined. It starts again in its group.
+/// A node without a log is killed just after it has joined again. It starts again in its group.
 #[test]
-fn a_node_keeps_its_group_through_a_crash_in_a_rejoin() {
+fn a_node_keeps_its_group_through_a_crash_after_its_removal() {
     let steps = [
         (1_781, Action::Fault(Fault::Forget { on: 2, node: 1 })),
         (1_970, Action::Fault(Fault::Kill { node: 1 })),
@@ -183,32 +132,6 @@ fn a_clock_that_is_set_back_revives_no_members() {
         (2_324, Action::Command(3, Command::ExpireMember { key_id: 9, member: 3, in_ms: None })),
     ];
     replay(&MOVES_AND_LOSSES, 10_201_718, &steps);
-}
-
-/// A removed node rejoins with its data. The members have closed the gap in its batch log
-/// meanwhile, and still have to get its deletion.
-#[test]
-fn a_node_that_rejoins_with_its_data_repeats_its_deletions() {
-    let steps = [
-        (2_571, Action::Command(2, Command::Count { key_id: 5, down: false })),
-        (2_600, Action::Fault(Fault::Reset { a: 0, b: 3 })),
-        (2_619, Action::Fault(Fault::Split { side: 8 })),
-        (
-            2_623,
-            Action::Command(2, Command::Insert { key_id: 9, members: 4, ends: MemberTtl::Keep }),
-        ),
-        (
-            3_218,
-            Action::Command(2, Command::Insert { key_id: 19, members: 16, ends: MemberTtl::Keep }),
-        ),
-        (3_616, Action::Fault(Fault::Split { side: 20 })),
-        (3_870, Action::Fault(Fault::Start { node: 4 })),
-        (4_764, Action::Command(2, Command::Delete { key_id: 19 })),
-        (5_695, Action::Fault(Fault::Pause { node: 0, for_ms: 3_028 })),
-        (6_950, Action::Fault(Fault::Split { side: 1 })),
-        (9_237, Action::Fault(Fault::Heal)),
-    ];
-    replay(&MOVES_AND_AWAY, 10_600_765, &steps);
 }
 
 /// Node 2 compares itself with the group that gets slots, before it has the batch of node 0.

@@ -6,7 +6,8 @@
 use crate::simulator::plan::{Action, Command, Fault, Plan};
 use crate::simulator::profile::Profile;
 use crate::simulator::profiles::{
-    COUNTS, CRASHES, DEADLINES, DELETIONS, EXPIRING_MEMBERS, RESTARTS, ROLLING, TYPES, TYPES_MISSED,
+    COUNTS, CRASHES, DEADLINES, DELETIONS, EXPIRING_MEMBERS, OLD_COPIES, RESTARTS, ROLLING, TYPES,
+    TYPES_MISSED,
 };
 use crate::simulator::runner::{run, run_without_budgets};
 use headcount_base::planted::{Bug, plant};
@@ -59,8 +60,8 @@ fn an_epoch_whose_tail_was_lost_is_found() {
 }
 
 #[test]
-fn a_disk_that_went_back_is_found() {
-    assert_found(Bug::RunNotAsked, &RESTARTS, 224);
+fn merging_old_state_is_found() {
+    assert_found(Bug::OldStateMerges, &OLD_COPIES, 0);
 }
 
 #[test]

@@ -31,7 +31,7 @@ fn broken_rules_of_replication_are_named() {
         (Bug::DroppedBeforeStable, "R5", &DEADLINES),
         (Bug::PlainTooEarly, "R6", &TYPES),
         (Bug::ReportedBeforeDurable, "R7", &RESTARTS),
-        (Bug::EpochKeptAfterRemoval, "R8", &AWAY),
+        (Bug::EpochKeptAfterRemoval, "R1", &AWAY),
         (Bug::EpochReused, "R1", &CRASHES),
     ] {
         assert_breaks(bug, rule, |seed| simulator::runner::run(&profile.plan(seed)).err());

@@ -13,20 +13,15 @@ use headcount_crdt::Deadline;
 /// Number of seeds, and so of network delays, within which a schedule has to show its limit.
 const SEEDS: u64 = 20;
 
-const COUNT: Command = Command::Count { key_id: 0, down: false };
 const SET: Command = Command::Set { key_id: 0, text: "7", ends: Deadline::Clear };
-const EXPIRE: Command = Command::Expire { key_id: 0, in_ms: Some(2_000) };
 
 const LIST: KeyId = 26;
-const HASH: KeyId = 30;
 const EXPIRING_HASH: KeyId = 31;
-const LIMIT: KeyId = 42;
 
 /// The dice that make `Command::Typed` run these commands.
 mod dice {
     pub const DEL: u64 = 0;
     pub const ONCE_RPUSH: u64 = 3;
-    pub const LIMIT: u64 = 3;
     pub const EXPIRE: u64 = 4;
     pub const HINCRBY: u64 = 8;
 }
@@ -66,7 +61,7 @@ pub fn removal() -> [Step; 3] {
     [fault(3_000, Split { side: 4 }), fault(4_000, Forget { on: 0, node: 2 }), fault(18_000, Heal)]
 }
 
-/// With a window of 2,000 bytes, the others miss what node 2 writes at 1,900 ms and get what it
+/// With a window of 1,500 bytes, the others miss what node 2 writes at 1,900 ms and get what it
 /// writes at 2,750 ms. Their requests are too slow to close the gap by 3 s.
 pub fn gap() -> Vec<Step> {
     let mut steps = vec![fault(1_721, Split { side: 4 }), fault(2_780, Heal)];
@@ -189,76 +184,7 @@ fn a_count_that_has_arrived_without_its_record_is_repeated() {
     ];
     assert_needed(
         Allowance::CountWithoutRecord,
-        Setting { window_bytes: 2_000, ..plain() },
+        Setting { window_bytes: 1_500, ..plain() },
         &[&gap(), &steps],
     );
-}
-
-#[test]
-fn a_string_comes_back_if_a_later_one_has_replaced_it_and_was_deleted() {
-    let steps = [on(2_750, 2, SET), on(3_300, 0, SET), on(3_500, 0, Command::Delete { key_id: 0 })];
-    let setting = Setting { window_bytes: 2_000, ..plain() };
-    assert_needed(Allowance::VagueRefusal, setting, &[&gap(), &removal(), &steps]);
-}
-
-#[test]
-fn a_removed_node_brings_back_all_that_it_took_from_a_limit() {
-    let steps = [
-        typed(2_000, 2, LIMIT, dice::LIMIT),
-        typed(3_100, 2, LIMIT, dice::LIMIT),
-        typed(3_200, 0, LIMIT, dice::DEL),
-    ];
-    assert_needed(Allowance::LateElement, plain(), &[&removal(), &steps]);
-}
-
-#[test]
-fn a_removed_node_drops_a_count_that_has_expired_there() {
-    let steps = [
-        on(3_100, 2, COUNT),
-        on(3_200, 2, EXPIRE),
-        on(3_300, 0, COUNT),
-        on(7_000, 0, Command::Set { key_id: 0, text: "0", ends: Deadline::Keep }),
-    ];
-    assert_needed(Allowance::ExpiredWhileAway, plain(), &[&removal(), &steps]);
-}
-
-#[test]
-fn a_removed_node_revives_only_its_own_part_of_a_counter() {
-    let persist = Command::Expire { key_id: 0, in_ms: None };
-    let steps =
-        [on(2_000, 0, COUNT), on(2_000, 0, EXPIRE), on(3_100, 2, COUNT), on(3_200, 2, persist)];
-    assert_needed(Allowance::Revived, plain(), &[&removal(), &steps]);
-}
-
-#[test]
-fn a_removed_node_that_has_restarted_loses_a_count_with_its_field() {
-    let steps = [
-        typed(1_000, 2, HASH, dice::HINCRBY),
-        typed(3_100, 2, HASH, dice::HINCRBY),
-        typed(3_200, 0, HASH, dice::DEL),
-        fault(3_500, Stop { node: 2 }),
-        fault(3_600, Start { node: 2 }),
-    ];
-    let sync = |turn: usize| fault(100 * turn as u64, Persist { node: turn % 3 });
-    let syncs: Vec<Step> = (0..180).map(sync).collect();
-    assert_needed(
-        Allowance::LostWithMember,
-        Setting { durable: true, ..plain() },
-        &[&removal(), &steps, &syncs],
-    );
-}
-
-#[test]
-fn a_removed_node_brings_the_tombstones_of_a_lost_write() {
-    let steps = [
-        on(2_000, 0, COUNT),
-        fault(3_000, Split { side: 24 }),
-        on(3_100, 4, SET),
-        on(3_300, 3, COUNT),
-        fault(3_500, Abandon { node: 4 }),
-        fault(4_000, Forget { on: 0, node: 3 }),
-        fault(4_000, Forget { on: 0, node: 4 }),
-        fault(8_000, Heal),
-    ];
-    assert_needed(Allowance::LostWithReplacement, Setting { nodes: 5, ..plain() }, &[&steps]);
 }

@@ -1,16 +1,11 @@
 //! Commands that race with a slow delivery in a way that one random schedule in thousands has.
 
 use crate::simulator::plan::Action::{Command as on, Fault as fault};
-use crate::simulator::plan::Command::{
-    Count, CountFloat, Delete, Delivery, Insert, Pop, Set, Typed,
-};
+use crate::simulator::plan::Command::{Delivery, Insert, Typed};
 use crate::simulator::plan::{Fault, MemberTtl};
 use crate::simulator::profile::Profile;
-use crate::simulator::profiles::{
-    ABSENCES_AND_REMOVALS, DELIVERY, MOVES_OF_THREE_AND_AWAY, RESTARTS, TYPES, TYPES_MISSED,
-};
+use crate::simulator::profiles::{DELIVERY, RESTARTS, TYPES, TYPES_MISSED};
 use crate::simulator::runner::{replay, run};
-use headcount_crdt::Deadline;
 
 /// Node 0 delivers entries while it still has some of those that node 2 has trimmed.
 #[test]
@@ -87,44 +82,6 @@ fn a_key_that_is_created_beside_an_expire_need_not_end() {
 #[test]
 fn a_crash_amid_the_pages_of_a_set_may_leave_some_members_of_a_command() {
     assert_eq!(run(&RESTARTS.plan(7_712_060)).err(), None);
-}
-
-/// Node 3 fetches a page of key 9 after the SET, and node 0 is cut off before it sends more.
-#[test]
-fn a_string_that_replaces_a_set_amid_its_pages_comes_back() {
-    let steps = [
-        (1_286, on(0, Insert { key_id: 9, members: 2, ends: MemberTtl::IfNew(907) })),
-        (1_801, on(2, Insert { key_id: 9, members: 2, ends: MemberTtl::In(Some(21)) })),
-        (1_811, on(2, Insert { key_id: 9, members: 60, ends: MemberTtl::In(Some(347)) })),
-        (1_954, on(3, Typed { key_id: 31, dice: 9_466_648_467_186_434_132, ttl_max_ms: 1_500 })),
-        (1_991, on(1, Count { key_id: 6, down: false })),
-        (2_047, on(1, Count { key_id: 10, down: true })),
-        (2_056, on(2, Typed { key_id: 31, dice: 18_206_723_447_024_282_012, ttl_max_ms: 1_500 })),
-        (2_099, fault(Fault::Assign { on: 1, units: 13_050, to: 2 })),
-        (2_342, on(0, Count { key_id: 11, down: false })),
-        (2_388, on(3, Count { key_id: 11, down: false })),
-        (2_530, on(3, Count { key_id: 10, down: true })),
-        (2_573, on(2, CountFloat { key_id: 24, down: true })),
-        (3_160, on(0, Set { key_id: 9, text: "word", ends: Deadline::Clear })),
-        (3_238, fault(Fault::Split { side: 17 })),
-        (10_756, fault(Fault::Heal)),
-    ];
-    replay(&MOVES_OF_THREE_AND_AWAY, 7_730_045, &steps);
-}
-
-/// Node 2 has set its write aside, and crashes before it is a member again.
-#[test]
-fn a_member_stays_removed_that_became_durable_after_the_refusal() {
-    let steps = [
-        (4_884, on(2, Insert { key_id: 10, members: 63, ends: MemberTtl::Keep })),
-        (5_119, fault(Fault::Forget { on: 0, node: 2 })),
-        (5_271, fault(Fault::Kill { node: 2 })),
-        (5_535, on(0, Pop { key_id: 10, pick: 4 })),
-        (6_061, fault(Fault::Persist { node: 0 })),
-        (7_397, fault(Fault::Persist { node: 1 })),
-        (9_116, on(2, Delete { key_id: 10 })),
-    ];
-    replay(&ABSENCES_AND_REMOVALS, 7_731_416, &steps);
 }
 
 /// The write is only on the disk of node 0, which is never started again.

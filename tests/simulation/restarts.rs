@@ -53,8 +53,8 @@ fn what_is_deleted_before_a_snapshot_does_not_come_back_by_what_is_written_besid
     run(&Plan { seed: 1, setting, steps }).unwrap_or_else(|error| panic!("{error}"));
 }
 
-/// A disk is replaced by an older copy, and all other nodes restart before its node does. Nobody
-/// can tell that the copy is old, so it is not used.
+/// A disk is replaced by an older copy, and all other nodes restart before its node does. Only
+/// their stored vectors tell that the copy is old.
 #[test]
 fn an_old_copy_that_nobody_notices_is_not_used() {
     let steps = [
@@ -100,10 +100,10 @@ fn members_that_restart_with_an_old_view_stay_members() {
     replay(&RESTARTS, 1_001_398, &steps);
 }
 
-/// A node that has rejoined starts from the old copy of its directory again. The members must not
-/// wait for the incarnation in between.
+/// A node that has joined again starts from the old copy of its directory again. The members must
+/// not wait for the incarnation in between.
 #[test]
-fn an_old_copy_rejoins_twice() {
+fn an_old_copy_is_started_twice() {
     let steps = [
         (1_816, Action::Fault(Fault::CopyDisk { node: 0 })),
         (2_086, Action::Command(2, Command::CountFloat { key_id: 24, down: false })),
@@ -191,7 +191,7 @@ fn an_old_copy_that_starts_twice_is_noticed() {
 
 /// The members know only a later incarnation of the node, and have not gone back themselves.
 #[test]
-fn a_copy_from_before_a_rejoin_drops_its_data() {
+fn a_copy_from_before_a_removal_drops_its_data() {
     let steps = [
         (1_191, Action::Command(1, Command::Count { key_id: 4, down: false })),
         (1_474, Action::Fault(Fault::Save { node: 2 })),

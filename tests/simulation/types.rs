@@ -20,18 +20,8 @@ fn what_is_missed_is_made_up_for() {
 }
 
 #[test]
-fn who_was_removed_brings_any_type_back() {
-    explore("brings_any_type", &TYPES_AWAY);
-}
-
-#[test]
-fn nodes_agree_after_a_removed_one_has_reset_bits_that_only_some_had_made_stable() {
-    assert_eq!(run(&TYPES_AWAY.plan(434_607_673)).err(), None);
-}
-
-#[test]
-fn nodes_agree_after_a_removed_one_has_written_a_bit_that_only_some_had_made_stable() {
-    assert_eq!(run(&TYPES_AWAY.plan(71_000_153)).err(), None);
+fn all_types_stay_right_while_nodes_are_removed() {
+    explore("all_types_stay_right", &TYPES_AWAY);
 }
 
 #[test]
@@ -42,8 +32,8 @@ fn a_write_beside_a_deadline_has_the_result_of_some_order() {
 }
 
 #[test]
-fn removed_nodes_bring_members_entries_and_limits_back() {
-    for (test, profile) in ["bring_members", "members_entries", "limits_back"].into_iter().zip([
+fn removals_keep_members_entries_and_limits_right() {
+    for (test, profile) in ["keep_members", "members_entries", "limits_right"].into_iter().zip([
         EXPIRING_MEMBERS,
         STREAMS,
         LIMITS,
@@ -300,79 +290,6 @@ fn registers_stay_deleted_when_their_deleter_crashes() {
         (4_780, Action::Fault(Fault::Persist { node: 2 })),
     ];
     replay(&TYPES, 4_001_451, &steps);
-}
-
-/// A removed node has written a name of a limit. A member has replaced that, and deleted the limit.
-#[test]
-fn a_removed_node_does_not_bring_what_another_has_taken() {
-    let steps = [
-        (
-            4_104,
-            Action::Command(
-                0,
-                Command::Typed { key_id: 41, dice: 9_990_297_603_640_192_845, ttl_max_ms: 1_500 },
-            ),
-        ),
-        (
-            4_140,
-            Action::Command(
-                1,
-                Command::Typed { key_id: 42, dice: 13_617_532_754_034_914_998, ttl_max_ms: 1_500 },
-            ),
-        ),
-        (
-            4_357,
-            Action::Command(
-                2,
-                Command::Typed { key_id: 42, dice: 14_573_848_942_000_624_452, ttl_max_ms: 1_500 },
-            ),
-        ),
-        (
-            4_525,
-            Action::Command(
-                1,
-                Command::Typed { key_id: 41, dice: 1_597_677_494_402_057_712, ttl_max_ms: 1_500 },
-            ),
-        ),
-        (
-            4_564,
-            Action::Command(
-                0,
-                Command::Typed { key_id: 42, dice: 17_709_814_887_594_384_012, ttl_max_ms: 1_500 },
-            ),
-        ),
-        (
-            4_564,
-            Action::Command(
-                1,
-                Command::Typed { key_id: 42, dice: 8_451_132_781_575_145_485, ttl_max_ms: 1_500 },
-            ),
-        ),
-        (
-            4_628,
-            Action::Command(
-                2,
-                Command::Typed { key_id: 41, dice: 14_299_053_746_145_966_791, ttl_max_ms: 1_500 },
-            ),
-        ),
-        (
-            4_731,
-            Action::Command(
-                1,
-                Command::Typed { key_id: 42, dice: 17_471_942_481_040_792_348, ttl_max_ms: 1_500 },
-            ),
-        ),
-        (4_739, Action::Fault(Fault::Forget { on: 1, node: 0 })),
-        (4_856, Action::Fault(Fault::Kill { node: 2 })),
-        (
-            5_017,
-            Action::Command(
-                1,
-                Command::Typed { key_id: 42, dice: 6_388_453_484_286_775_446, ttl_max_ms: 1_500 },
-            ),
-        ),
-    ];
-    replay(&Profile { trouble: TYPES_AWAY.trouble, ..LIMITS }, 8_002_701, &steps);
 }
 
 /// A node gets an entry through a third one, without the range that it covers, and its writer dies.

@@ -52,10 +52,10 @@ impl Batch<'_, '_> {
         let needs_disk = flags.has(Flags::WRITE) || flags.has(Flags::CHECKS_DISK);
         let disk_error = self.node.disk().filter(|_| needs_disk).and_then(|it| misconf(it, config));
         // The memory and the disk that count are those of the node that has the keys.
-        if let Some(text) = (is_full && grows).then_some(OUT_OF_MEMORY).or(disk_error.as_deref())
+        if let Some(text) = (is_full && grows).then(|| out_of_memory(self.node)).or(disk_error)
             && !self.has_only_remote_keys(&request, session)
         {
-            return refused(text);
+            return refused(&text);
         }
         // Redis treats a monitor as a kind of replica, which may not access keys.
         if session.modes.monitoring && (flags.has(Flags::WRITE) || flags.has(Flags::READONLY)) {

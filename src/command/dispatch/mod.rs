@@ -4,7 +4,7 @@ use super::blocking;
 use super::registry::{self, CommandEntry};
 use super::request::linearizable;
 use super::request::permission;
-use super::request::refusal::{OUT_OF_MEMORY, Refusal, misconf, resolve};
+use super::request::refusal::{OUT_OF_MEMORY, Refusal, misconf, out_of_memory, resolve};
 use super::shared::script_refusals::busy;
 use super::table::{Flags, Reach};
 use super::{After, Args, Call, CommandError, ReplyMode, ResolvedRequest, Session};

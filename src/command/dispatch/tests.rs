@@ -151,7 +151,6 @@ fn cluster() -> Cluster {
         tick_ms: 5,
         window_bytes: 0,
         unsent_kept_ms: 1_000,
-        notes_max: 1 << 20,
         garbage_budget_bytes: 16 << 20,
         folds_writers: true,
         page: headcount_replication::PageSize::USUAL,

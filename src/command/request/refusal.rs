@@ -147,6 +147,20 @@ fn error(parts: &[&[u8]]) -> Refusal {
     Refusal::Error(text)
 }
 
+/// The error of a node whose memory is full. It names the members for which garbage waits.
+pub(crate) fn out_of_memory(node: &Node) -> String {
+    match node
+        .garbage_waits_for()
+        .iter()
+        .map(|node| format!("{node:08x}"))
+        .collect::<Vec<_>>()
+        .join(", ")
+    {
+        names if names.is_empty() => OUT_OF_MEMORY.to_owned(),
+        names => format!("{OUT_OF_MEMORY} Deleted and expired data waits for node {names}."),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -195,10 +195,9 @@ A node that has been silent for cluster-node-timeout never counts.",
         Directive::new(
             "node-forget-after",
             AtRunTime,
-            number!(node_forget_after_s, Plain, 60..=INT_MAX),
-            "Seconds of absence after which a node is removed from the cluster, and nothing waits for it any more.
-Until then, the other nodes keep a record of deleted keys for it. If it returns later, it first
-fetches the whole state, and then contributes the counts that only it had.
+            number!(node_forget_after_s, Plain, 0..=INT_MAX),
+            "Seconds of absence after which a node is removed from the cluster; 0 for never, and otherwise at least 60.
+Removal is final: what only that node has counted is missing from the cluster for good.
 A group of which all nodes are absent keeps them until CLUSTER FORGET removes them.",
         ),
         Directive::new(

@@ -5,7 +5,7 @@ use super::location::MemberLocation;
 use super::member::Member;
 use super::tracking::DeltaTracking;
 use super::{Collection, Index, Tombstone, Value};
-use crate::{LocalContribution, Tombstones};
+use crate::Tombstones;
 use headcount_base::hash::hash_name;
 use headcount_base::{Replica, Stamp};
 
@@ -28,21 +28,6 @@ impl<V: Value> Collection<V> {
     /// existing data.
     pub(crate) fn set_created(&mut self, created: Stamp) {
         self.created = created;
-    }
-
-    /// Records the baseline of a member before this node changes it.
-    pub(super) fn note_baseline(&mut self, name: &[u8], member: &Member<V>, me: Replica) {
-        if let Some(tracking) = &mut self.tracking
-            && V::COUNTS
-            && !tracking.is_latest_baseline(name)
-        {
-            let own = member.value.own(me);
-            // A replica that has contributed nothing yet needs no baseline: all of its increments
-            // will be new.
-            if own != LocalContribution::default() {
-                tracking.note_baseline(name, own);
-            }
-        }
     }
 
     /// Records the scores of other replicas before this node changes their member.

@@ -47,38 +47,6 @@ impl<V: Value> Collection<V> {
         postponed
     }
 
-    /// The tombstones of the writes of `node` that [`Collection::collect`] drops with these
-    /// arguments: one state for each member, and one for the reset vector.
-    pub(crate) fn tombstones_for(
-        &self,
-        node: u32,
-        due: Due,
-        whole: bool,
-    ) -> impl Iterator<Item = Collection<V>> {
-        let state_of = move |(name, member): (&[u8], &Member<V>)| {
-            member.dots().iter().find(|dot| dot.replica.node == node)?;
-            let mut state = Collection::default();
-            state.put(
-                name,
-                Some(member.only_tombstones().written_by(node)).filter(|it| !it.is_blank())?,
-            );
-            Some(state)
-        };
-        let due = self.tombstones.due(due);
-        let removed = due.filter_map(move |it| state_of((it.name(), &it.decode().member)));
-        let partly_reset = (whole && self.has_reset_parts()).then(|| {
-            let in_series = self.series.partly_reset().into_iter();
-            let in_series =
-                in_series.filter_map(move |name| state_of((&name, &self.series.get(&name)?)));
-            self.members.partly_reset().filter_map(state_of).chain(in_series)
-        });
-        let mut reset_vector = self.reset_vector.clone();
-        reset_vector.retain(|replica, _| whole && replica.node == node);
-        let deleted = (!reset_vector.is_empty())
-            .then(|| Collection { reset_vector, ..Collection::default() });
-        removed.chain(partly_reset.into_iter().flatten()).chain(deleted)
-    }
-
     /// Drops the tombstones of those members that are due. If the `whole` key is causally
     /// stable, also drops the reset vector and the reset parts of live members. The caller must
     /// know that no node can bring the members back.

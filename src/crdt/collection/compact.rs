@@ -3,9 +3,7 @@
 use super::counts::BUSY_PACKED_MAX;
 use super::{Collection, MemberDeadline, Merged, Packed, Value};
 use crate::wire::Encoder;
-use crate::{
-    Collections, FullMembers, Kind, LocalContribution, Members, MembersDelta, Tombstones, Write,
-};
+use crate::{Collections, FullMembers, Kind, Members, MembersDelta, Tombstones, Write};
 use headcount_base::{Replica, SlimBox, Stamp, Tag};
 
 /// Dispatches a method that both forms have.
@@ -308,7 +306,10 @@ impl<V: Value> Members for Compact<V> {
     }
 
     fn begin_delta(&mut self, me: Replica, has_peers: bool) -> bool {
-        either!(self, members => members.begin_delta(me, has_peers))
+        match self {
+            Compact::Packed(packed) => packed.begin_delta(me),
+            Compact::Full(full) => full.begin_delta(me, has_peers),
+        }
     }
 
     fn encode_delta(&self, out: &mut Encoder) {
@@ -339,9 +340,5 @@ impl<V: Value> Members for Compact<V> {
             Compact::Packed(packed) if packed.is_tracked() => packed.mark_all_unsent(),
             _ => self.in_full(|full| full.mark_all_unsent(tombstones)),
         }
-    }
-
-    fn for_each_baseline(&self, visit: &mut dyn FnMut(&[u8], &LocalContribution)) {
-        either!(self, members => members.for_each_baseline(visit));
     }
 }

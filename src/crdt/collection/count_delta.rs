@@ -6,7 +6,7 @@ use super::member::Member;
 use super::tracking::DotRange;
 use super::wire::{CollectionHead, encode_member};
 use crate::wire::Encoder;
-use crate::{LocalContribution, LoneCount, MembersDelta, PlainCell};
+use crate::{LoneCount, MembersDelta};
 use headcount_base::{Stamp, Tag};
 
 /// The delta of a hash in which a replica has only added to its count of one field.
@@ -18,13 +18,6 @@ pub struct CountDelta<'a> {
     pub(super) range: DotRange,
     pub(super) name: &'a [u8],
     pub(super) count: LoneCount,
-}
-
-/// Such a delta of this replica, and its count from before.
-#[derive(Clone, Copy, Debug)]
-pub struct FieldCount<'a> {
-    pub(super) delta: CountDelta<'a>,
-    pub(super) before: PlainCell,
 }
 
 impl<'a> CountDelta<'a> {
@@ -50,19 +43,12 @@ impl<'a> CountDelta<'a> {
             ..CollectionDelta::default()
         })
     }
-}
 
-impl FieldCount<'_> {
     pub(crate) fn encode(&self, out: &mut Encoder) {
-        let CountDelta { created, range, name, count } = self.delta;
+        let CountDelta { created, range, name, count } = *self;
         let dot_range = Some(range);
         CollectionHead { created, reset_vector: None, seen: None, dot_range, members: 1 }
             .encode(out);
-        encode_member(out, name, &Member::of_count(self.delta.tag(), count));
-    }
-
-    /// The field's name, and what this replica had contributed to it before.
-    pub(crate) fn baseline(&self) -> (&[u8], LocalContribution) {
-        (self.delta.name, self.before.to_cell().contribution())
+        encode_member(out, name, &Member::of_count(self.tag(), count));
     }
 }

@@ -1,10 +1,10 @@
 //! The rules of values that replicas increment or overwrite: fields and scores.
 
-use super::{Ages, Mergeable, Packable, Unpacker};
+use super::{Ages, Mergeable, Packable};
 use crate::{FoldChange, LocalContribution};
 use headcount_base::{Replica, Stamp, Tag};
 
-/// What expiry, folds and baselines ask of a value with increments. Other values need none of the
+/// What expiry and folds ask of a value with increments. Other values need none of the
 /// methods.
 pub trait Counting: Mergeable + Packable {
     /// Whether replicas increment the value, so that it can be partly reset. DEL then resets the
@@ -50,11 +50,6 @@ pub trait Counting: Mergeable + Packable {
         false
     }
 
-    /// Whether the latest resets in the value are those by which a fold was committed.
-    fn has_commit(&self) -> bool {
-        false
-    }
-
     /// Returns a value that makes the change when it is merged; `None` if nothing changes.
     fn fold_change(&self, _change: FoldChange<'_>, _other: &Self) -> Option<Self> {
         None
@@ -63,11 +58,6 @@ pub trait Counting: Mergeable + Packable {
     /// The increments of the replica `me` alone.
     fn own(&self, _me: Replica) -> LocalContribution {
         LocalContribution::default()
-    }
-
-    /// [`Counting::own`] of what [`Packable::pack`] wrote.
-    fn unpack_own(from: &Unpacker<'_>, me: Replica) -> LocalContribution {
-        Self::unpack(from).own(me)
     }
 
     /// Whether the value has increments of the replica `me` that `known` lacks.

@@ -5,7 +5,7 @@
 
 use super::member::Member;
 use super::tracking::DotRange;
-use super::{Collection, CollectionDelta, Compact, CountDelta, FieldCount, Packed};
+use super::{Collection, CollectionDelta, Compact, CountDelta, Packed};
 use crate::wire::Encoder;
 use crate::{Field, LoneCount, Write};
 use headcount_base::{Replica, Tag, prefetch};
@@ -112,7 +112,7 @@ impl Compact<Field> {
         write: &Write,
         name: &'n [u8],
         by: i128,
-    ) -> Option<FieldCount<'n>> {
+    ) -> Option<CountDelta<'n>> {
         let (created, since, before) = match self {
             Compact::Packed(packed) => {
                 let (since, before) = packed.add_and_drain(write, name, by)?;
@@ -136,7 +136,7 @@ impl Compact<Field> {
         let range = DotRange { replica: write.replica(), since, upto: write.stamp() };
         // The cell has just been raised by that, so it cannot overflow.
         let count = LoneCount { cell: before.cell.plus(by).unwrap_or(before.cell), ..before };
-        Some(FieldCount { delta: CountDelta { created, range, name, count }, before: before.cell })
+        Some(CountDelta { created, range, name, count })
     }
 
     /// Runs HINCRBY in place on an integer that this replica has incremented before, and returns
@@ -157,10 +157,7 @@ impl Compact<Field> {
         let (Collection { members, tracking, .. }, me) = (&mut **full, write.replica());
         let tracking = tracking.as_mut().filter(|it| !it.is_first_change_by(me))?;
         tracking.make_busy(members, name)?;
-        let before = members.add_to_count(name, write.tag, by)?;
-        if !tracking.is_latest_baseline(name) {
-            tracking.note_baseline(name, before.cell.to_cell().contribution());
-        }
+        members.add_to_count(name, write.tag, by)?;
         tracking.raise_seen(me, write.stamp());
         full.note_change(name);
         Some(())

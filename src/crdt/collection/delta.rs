@@ -5,7 +5,6 @@
 //! members that are not in the delta.
 
 use super::Series;
-use super::dots::Dot;
 use super::encoded_members::LONG_DELTA;
 use super::layout::packed::MEMBERS_MAX;
 use super::layout::table::LOADED_AT_ONCE;
@@ -17,7 +16,7 @@ use super::unsent::UnsentMembers;
 use super::wire::{CollectionHead, encode_member};
 use super::{Collection, MemberCursor, MemberScan, MemberVisitor, ScanBudget, Value};
 use crate::wire::Encoder;
-use crate::{DeliveredWrites, FoldChange, FullMembers, GcEpoch, LocalContribution, MissingWrites};
+use crate::{FullMembers, GcEpoch};
 use either::Either::{Left, Right};
 use headcount_base::{Name, Replica};
 use smallvec::SmallVec;
@@ -35,7 +34,6 @@ impl<V: Value> Collection<V> {
         let resets = std::mem::take(&mut tracking.resets);
         let (unsent, dot_range) = tracking.take_changes();
         let mut context = DeltaTracking::default();
-        context.baselines = tracking.take_baselines();
         match unsent {
             UnsentMembers::All | UnsentMembers::From(..) => {
                 context.seen = tracking.seen.clone();
@@ -144,16 +142,8 @@ impl<V: Value> Collection<V> {
     pub(super) fn finish_delta(&mut self) {
         if let Some(tracking) = &mut self.tracking {
             let _ = tracking.take_changes();
-            let _ = tracking.take_baselines();
             tracking.resets = UnsentResets::default();
         }
-    }
-
-    /// The baselines in a delta: for each member that this node changed, its local contribution
-    /// before the change.
-    pub fn baselines(&self) -> impl Iterator<Item = (&[u8], &LocalContribution)> {
-        let baselines = self.tracking.iter().flat_map(|tracking| &tracking.baselines);
-        baselines.map(|(name, own)| (&**name, own))
     }
 
     /// The whole state without its causal context.
@@ -216,46 +206,6 @@ impl<V: Value> Collection<V> {
         // some increments are reset and others are live.
         if self.has_reset_parts() || V::COUNTS {
             self.live().for_each(|(name, member)| part.put(&name, part_of(&member)));
-        }
-        part
-    }
-
-    /// Returns the writes that were not `delivered`, and all tombstones. `theirs` is the collection
-    /// that the cluster has now.
-    ///
-    /// An expired member does not count as a tombstone here: its old value would be added to the
-    /// increments that the cluster has made since it dropped the member.
-    pub(crate) fn undelivered(
-        &self,
-        delivered: &DeliveredWrites<'_>,
-        theirs: Option<&Collection<V>>,
-    ) -> Collection<V> {
-        let mut part = self.without_members();
-        let is_lacking = |dot: &&Dot| dot.is_live() && delivered.lacks(dot.tag());
-        for (name, member) in self.known() {
-            let mut written = Member::default();
-            member.dots().iter().filter(is_lacking).for_each(|dot| written.put(*dot));
-            let mut kept = if member.value.has_commit() {
-                Member::default()
-            } else {
-                member.only_tombstones()
-            };
-            let theirs = theirs.and_then(|theirs| theirs.find(&name));
-            let theirs = theirs.as_ref().map(|theirs| &theirs.value);
-            let delivered = delivered.of_member(V::KIND, &name);
-            let deleted =
-                theirs.and_then(|it| it.fold_change(FoldChange::Delete(&delivered), &member.value));
-            deleted.inspect(|deleted| kept.value.merge(deleted));
-            if written.has_live_dot() {
-                written.value = member.value.undelivered(&delivered, theirs);
-                kept.merge(&written);
-            }
-            if !kept.is_blank() {
-                part.put(&name, kept);
-            }
-        }
-        if V::RECORDS_GAPS && delivered.missing == MissingWrites::Deleted {
-            part.close_gap_after(theirs, delivered.writer);
         }
         part
     }

@@ -6,7 +6,7 @@ use super::member::Member;
 use super::tracking::DotRange;
 use super::{Collection, Value, compat};
 use crate::GcEpoch;
-use headcount_base::{Replica, Stamp, Tag};
+use headcount_base::Tag;
 use std::borrow::Cow;
 
 /// A causal gap: the latest dot of a replica of which earlier dots are missing.
@@ -72,20 +72,6 @@ impl<V: Value> Collection<V> {
             recent.map(|gap| Tag::new(tracking.seen(gap.latest.replica), gap.latest.replica))
         })
     }
-
-    /// Gives the undelivered part of a removed `writer` a dot range that continues the cluster's
-    /// state `theirs`, so that merging the part opens no gap.
-    pub(super) fn close_gap_after(&mut self, theirs: Option<&Collection<V>>, writer: Replica) {
-        let known = theirs.and_then(|theirs| theirs.tracking.as_ref());
-        let since = known.map_or(Stamp::NEVER, |known| known.seen(writer));
-        let latest = self.live().filter_map(|(_, member)| {
-            member.dots().iter().find(|dot| dot.replica == writer).map(|dot| dot.stamp)
-        });
-        if let Some(upto) = latest.max().filter(|upto| *upto > since) {
-            let dot_range = DotRange { replica: writer, since, upto };
-            self.tracking.get_or_insert_default().dot_range = Some(dot_range);
-        }
-    }
 }
 
 #[cfg(test)]
@@ -93,6 +79,7 @@ mod tests {
     use super::*;
     use crate::Expiry;
     use crate::collection::dots::DotState;
+    use headcount_base::{Replica, Stamp};
 
     /// The number of gaps after merging one member with these dots, whose replicas are new to the
     /// stream.

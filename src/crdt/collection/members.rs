@@ -7,8 +7,8 @@ use super::{CausalContext, Collection, Index, MemberScan, Series, Tombstone, Val
 use crate::canonical::hash_tag;
 use crate::wire::Encoder;
 use crate::{
-    Collections, Due, Fold, FoldSearch, FoldStep, FullMembers, GcEpoch, Kind, LocalContribution,
-    Members, Postponed, RetiredWriters, Tombstones, Write,
+    Collections, Due, Fold, FoldSearch, FoldStep, FullMembers, GcEpoch, Kind, Members, Postponed,
+    RetiredWriters, Tombstones, Write,
 };
 use headcount_base::{Name, Replica, Stamp};
 use xxhash_rust::xxh3::Xxh3Default;
@@ -103,7 +103,7 @@ impl<V: Value> Members for Collection<V> {
         let is_idle = |tracking: &DeltaTracking| {
             let dot_range =
                 tracking.dot_range.filter(|dot_range| dot_range.since == dot_range.upto);
-            dot_range.is_some() && tracking.baselines.is_empty()
+            dot_range.is_some()
         };
         self.is_blank() && self.tracking.as_deref().is_some_and(is_idle)
     }
@@ -115,10 +115,6 @@ impl<V: Value> Members for Collection<V> {
     fn mark_all_unsent(&mut self, tombstones: Tombstones) {
         self.track(tombstones);
         self.tracking.iter_mut().for_each(|tracking| tracking.note_all());
-    }
-
-    fn for_each_baseline(&self, visit: &mut dyn FnMut(&[u8], &LocalContribution)) {
-        self.baselines().for_each(|(name, before)| visit(name, before));
     }
 }
 
@@ -176,15 +172,6 @@ impl<V: Value> FullMembers for Collection<V> {
         let dots = self.known().map(|(_, member)| member.max_stamp());
         let seen = self.tracking.iter().map(|tracking| tracking.seen.max_stamp());
         dots.chain(seen).fold(self.created.max(self.reset_vector.max_stamp()), Stamp::max)
-    }
-
-    fn complete_own(&self, me: Replica, own: &mut LocalContribution) {
-        for (name, member) in self.known() {
-            let cells = member.value.own(me);
-            if cells != LocalContribution::default() {
-                own.note_member(V::KIND, &name, &cells);
-            }
-        }
     }
 
     fn reset(&mut self, tombstones: Tombstones) {

@@ -1,6 +1,5 @@
 //! How the values of members merge.
 
-use crate::DeliveredWrites;
 use headcount_base::{Replica, Stamp};
 use std::fmt::Debug;
 
@@ -59,12 +58,6 @@ pub trait Mergeable: Clone + Debug + Default + Eq + Send + Sync + 'static {
 
     fn max_stamp(&self) -> Stamp {
         Stamp::NEVER
-    }
-
-    /// Returns the writes that were not `delivered`. `theirs` is the value that the cluster has
-    /// now.
-    fn undelivered(&self, _delivered: &DeliveredWrites<'_>, _theirs: Option<&Self>) -> Self {
-        self.clone()
     }
 
     /// The part of the value that the replicas of a node have written.

@@ -57,7 +57,7 @@ mod wire;
 mod write;
 
 pub use compact::{Compact, MemberRemoval};
-pub use count_delta::{CountDelta, FieldCount};
+pub use count_delta::CountDelta;
 pub use counting::Counting;
 pub use decoded::{CollectionDelta, Merged};
 pub use emptied::Emptied;

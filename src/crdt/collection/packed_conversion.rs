@@ -2,7 +2,7 @@
 
 use super::layout::packed::{BLOCK_BYTES_MAX, REWRITTEN};
 use super::layout::record;
-use super::packed_deltas::{baseline_of, is_changed};
+use super::packed_deltas::is_changed;
 use super::tracking::DeltaTracking;
 use super::{Collection, Index, Member, Packed, Value};
 use headcount_base::{Replica, Stamp};
@@ -40,7 +40,7 @@ impl<V: Value> Packed<V> {
         let (header, mut records) =
             (packed.header(), Vec::with_capacity(RECORD_BYTES * full.len()));
         for (name, member) in full.in_order() {
-            record::append(&mut records, &name, &member, None, &header)?;
+            record::append(&mut records, &name, &member, &header)?;
             if V::IS_SEQUENCE && records.len() > BLOCK_BYTES_MAX {
                 return None;
             }
@@ -75,9 +75,6 @@ impl<V: Value> Packed<V> {
             full.put(&name, member);
             if let (true, Some(tracking)) = (is_changed, &mut full.tracking) {
                 tracking.note(&name, usize::MAX);
-                if let Some(baseline) = baseline_of::<V>(record, &header, drained.replica) {
-                    tracking.note_baseline(&name, baseline);
-                }
             }
         }
         full

@@ -50,10 +50,8 @@ impl Packed<Field> {
         let mut changed = Scratch::new();
         record::append_with::<Field, _>(&mut changed, name, |out| {
             let first = out.len();
-            let before = body.append_dots_with(out, dot, self.created())?;
-            let needs_one = self.needs_baselines() && before.stamp <= self.drained().stamp;
-            let baseline = body.baseline().or(needs_one.then(|| increment.baseline()));
-            body::append_value(out, first, baseline, |out| Some(increment.append(out)))
+            body.append_dots_with(out, dot, self.created())?;
+            body::append_value(out, first, |out| Some(increment.append(out)))
         })?;
         let sum = increment.sum;
         self.put_record(Ok(span), &changed);

@@ -1,14 +1,12 @@
 //! The deltas and the digest of a packed collection.
 
 use super::dots::Dot;
-use super::layout::body::PackedHeader;
-use super::layout::packed::{LOGGED, REMOVALS, REWRITTEN};
+use super::layout::packed::{REMOVALS, REWRITTEN};
 use super::layout::record::PackedRecord;
 use super::renewal::UnsentResets;
 use super::tracking::{self, DotRange};
 use super::wire::{CollectionHead, encode_member};
-use super::{Collection, Member, Packed, Unpacker, Value};
-use crate::LocalContribution;
+use super::{Collection, Member, Packed, Value};
 use crate::wire::Encoder;
 use headcount_base::{Replica, Tag};
 use smallvec::SmallVec;
@@ -21,16 +19,6 @@ impl<V: Value> Packed<V> {
         }
         self.members()
             .fold(0, |sum, (name, member)| sum.wrapping_add(tracking::digest_of(&name, &member)))
-    }
-
-    /// Visits the baselines: for each member that this node has incremented since the last delta,
-    /// its contribution before these increments.
-    pub(crate) fn for_each_baseline(&self, visit: &mut dyn FnMut(&[u8], &LocalContribution)) {
-        let changed = V::COUNTS.then(|| self.maybe_changed()).into_iter().flatten();
-        for record in changed.filter(|record| record.body().has_baseline()) {
-            let baseline = baseline_of::<V>(record, &self.header(), self.drained().replica);
-            baseline.inspect(|baseline| visit(record.name(), baseline));
-        }
     }
 
     /// Takes the delta for the batch log of `me`, as [`Collection::take_delta`] does. Returns
@@ -50,12 +38,8 @@ impl<V: Value> Packed<V> {
 
     /// Prepares [`Packed::encode_delta`]. Returns false if the delta has to be taken by
     /// [`Packed::take_delta`].
-    pub(crate) fn begin_delta(&mut self, me: Replica, has_peers: bool) -> bool {
-        if !self.is_tracked() || self.begin_dot_range(me).is_none() {
-            return false;
-        }
-        self.raise_flags(if has_peers { 0 } else { LOGGED });
-        true
+    pub(crate) fn begin_delta(&mut self, me: Replica) -> bool {
+        self.is_tracked() && self.begin_dot_range(me).is_some()
     }
 
     /// Makes the next delta the whole collection, because no peer has received any of it.
@@ -100,9 +84,7 @@ impl<V: Value> Packed<V> {
         let by = self.drained_by();
         self.put_drained(by, self.seen(by).max(self.drained().stamp));
         self.lower_flags(REWRITTEN | REMOVALS);
-        if V::COUNTS {
-            self.drop_baselines();
-        }
+
         self.put_only_changed(None);
     }
 
@@ -119,16 +101,6 @@ impl<V: Value> Packed<V> {
         // `drained` exceeds `seen` if a crash has lost earlier dots but not the latest one.
         DotRange { replica: drained.replica, since: drained.stamp, upto: seen.max(drained.stamp) }
     }
-}
-
-/// The contribution of `me` before its unsent increments, if the record stores that baseline.
-pub(super) fn baseline_of<V: Value>(
-    record: PackedRecord<'_>,
-    header: &PackedHeader,
-    me: Replica,
-) -> Option<LocalContribution> {
-    let value = record.body().baseline()?;
-    Some(V::unpack_own(&Unpacker { value, latest: Tag::default(), header }, me))
 }
 
 /// Whether the member was changed after the last delta was taken.

@@ -1,6 +1,5 @@
 //! Merges a delta into a packed collection, in place.
 
-use super::layout::packed::Upsert;
 use super::packed_conversion::creator_of;
 use super::packed_deltas::is_changed;
 use super::tracking::DotRange;
@@ -57,7 +56,7 @@ impl<V: Value> Packed<V> {
                 has_deadlines && theirs.deadline_ms().is_none() && member.deadline_ms().is_some();
             // Only the full form can send a member that this node has not written.
             let stays = !is_ahead && !may_persist && !member.merge_and_check(theirs);
-            (stays && member.is_live()).then(Upsert::default)
+            (stays && member.is_live()).then_some(())
         });
         upserted.ok().map(|position| position.is_some())
     }

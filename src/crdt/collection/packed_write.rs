@@ -1,13 +1,10 @@
 //! Local writes to a packed collection, in place.
 
 use super::layout::body::PackedDot;
-use super::layout::packed::{
-    BLOCK_BYTES_MAX, Found, LOGGED, ONE_REMOVAL, REMOVALS, REWRITTEN, Upsert,
-};
+use super::layout::packed::{BLOCK_BYTES_MAX, Found, ONE_REMOVAL, REMOVALS, REWRITTEN};
 use super::layout::record;
-use super::packed_deltas::is_changed;
 use super::{MemberDeadline, MemberRemoval, Packed, Sequence, Value};
-use crate::{LocalContribution, Tombstones, Write};
+use crate::{Tombstones, Write};
 use headcount_base::{Replica, Scratch, Stamp};
 
 impl<V: Value> Packed<V> {
@@ -29,13 +26,10 @@ impl<V: Value> Packed<V> {
         edit: impl FnOnce(&mut V),
     ) -> Result<bool, V> {
         let me = self.begin_write(write);
-        let (drained, needs_baselines) = (self.drained(), V::COUNTS && self.needs_baselines());
         let mut is_new = false;
         let upserted = self.upsert(name, |member, is_known| {
-            let has_own = || member.value.own(write.replica()) != LocalContribution::default();
-            let saves_baseline = needs_baselines && !is_changed(member, drained) && has_own();
             is_new = member.write(write, deadline, is_known, edit);
-            me.map(|_| Upsert { saves_baseline })
+            me.map(drop)
         });
         let position = upserted.map_err(|member| member.value)?;
         me.inspect(|me| self.note_written(*me, write.stamp(), position));
@@ -52,7 +46,7 @@ impl<V: Value> Packed<V> {
     ) -> Option<()> {
         let me = self.known_writer(write)?;
         let Found { record, span, position } = self.locate(name).ok()?;
-        let body = Some(record.body()).filter(|it| it.value().kind == 0 && !it.has_baseline())?;
+        let body = Some(record.body()).filter(|it| it.value().kind == 0)?;
         let before = self.expiry_of(record);
         let expiry = MemberDeadline::Set(Some(at_ms)).after::<V>(write, before, false);
         let dot = PackedDot { by: me as u16, stamp: write.stamp(), expiry };
@@ -95,11 +89,6 @@ impl<V: Value> Packed<V> {
     pub(super) fn known_writer(&self, write: &Write) -> Option<usize> {
         let me = self.known_index_of(write.replica()).filter(|_| self.takes(write))?;
         (!self.is_tracked() || self.drained_by() == me).then_some(me)
-    }
-
-    /// Whether the next delta needs the baselines of the members that this node increments.
-    pub(super) fn needs_baselines(&self) -> bool {
-        self.is_tracked() && self.flags() & LOGGED == 0
     }
 
     /// Removes a member without a tombstone, on a node whose log records such removals.

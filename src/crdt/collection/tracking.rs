@@ -9,8 +9,8 @@ use super::member::Member;
 use super::renewal::{REPEATED_DOTS, UnsentResets};
 use super::unsent::UnsentMembers;
 use super::wire::CollectionHead;
+use crate::ReplicaMap;
 use crate::wire::{Decoder, Encoder};
-use crate::{LocalContribution, ReplicaMap};
 use headcount_base::codec::Malformed;
 use headcount_base::hash::hash_name;
 use headcount_base::{Name, Replica, Stamp, Tag};
@@ -27,9 +27,6 @@ pub(super) struct DotRange {
     pub(crate) upto: Stamp,
 }
 
-/// Baselines are sorted once there are more than twice this many.
-const BASELINES_MIN: usize = 16;
-
 #[derive(Clone, Debug, Default)]
 pub(super) struct DeltaTracking {
     /// The range of dots that this state covers, if it is a delta.
@@ -44,11 +41,6 @@ pub(super) struct DeltaTracking {
     pub(crate) gaps: DotGaps,
     pub(crate) unsent: UnsentMembers,
     pub(crate) resets: UnsentResets,
-    /// The baselines: what this node had contributed to the value of a member before it changed it.
-    /// Of several baselines of a member the first one is valid. A delta has only that one.
-    pub(crate) baselines: Vec<(Name, LocalContribution)>,
-    /// The number of baselines that are already sorted and without duplicates.
-    sorted_baselines: usize,
     /// The number of tombstones that were left after the last attempt to replace them by a bound.
     pub(crate) unbounded: usize,
     /// The local replica, and the stamp up to which its changes were drained.
@@ -129,7 +121,7 @@ impl DeltaTracking {
 
     /// Whether no change waits for the next delta.
     pub(crate) fn has_no_changes(&self) -> bool {
-        self.dot_range.is_none() && self.baselines.is_empty() && self.unsent.is_empty()
+        self.dot_range.is_none() && self.unsent.is_empty()
     }
 
     /// Whether dots have arrived before earlier ones of the same replica.
@@ -230,14 +222,12 @@ impl DeltaTracking {
 
     /// The heap bytes, including the struct itself, which is boxed.
     pub(crate) fn heap_bytes(&self) -> usize {
-        let baselines = self.baselines.capacity() * size_of::<(Name, LocalContribution)>();
         size_of::<DeltaTracking>()
             + self.seen.heap_bytes()
             + self.unsent.heap_bytes()
             + self.gaps.heap_bytes()
             + self.latest_dots.as_deref().map_or(0, |it| size_of_val(it) + it.heap_bytes())
             + self.resets.replaced.len() * size_of::<Stamp>()
-            + baselines
     }
 
     /// Clears the running sums after all members were removed.
@@ -256,34 +246,6 @@ impl DeltaTracking {
     pub(crate) fn clear_reset_parts(&mut self) {
         self.partly_reset = 0;
         self.reset_digest = 0;
-    }
-
-    /// Whether the last recorded baseline belongs to this member, which then needs no further one.
-    pub(crate) fn is_latest_baseline(&self, name: &[u8]) -> bool {
-        self.baselines.last().is_some_and(|(last, _)| **last == *name)
-    }
-
-    /// Records the baseline of a member that this node is about to change.
-    pub(crate) fn note_baseline(&mut self, name: &[u8], own: LocalContribution) {
-        self.baselines.push((Name::from_slice(name), own));
-        // A member that changes repeatedly gets several baselines. Sorting removes the duplicates.
-        if self.baselines.len() > 2 * self.sorted_baselines.max(BASELINES_MIN) {
-            self.sort_baselines();
-        }
-    }
-
-    fn sort_baselines(&mut self) {
-        // The sort is stable, so the first baseline of each member stays first.
-        self.baselines.sort_by(|(one, _), (other, _)| one.cmp(other));
-        self.baselines.dedup_by(|(later, _), (first, _)| later == first);
-        self.sorted_baselines = self.baselines.len();
-    }
-
-    /// Takes the baselines, one for each member.
-    pub(crate) fn take_baselines(&mut self) -> Vec<(Name, LocalContribution)> {
-        self.sort_baselines();
-        self.sorted_baselines = 0;
-        std::mem::take(&mut self.baselines)
     }
 
     /// Records that this node changed a member. `known` is the number of members and tombstones in
@@ -333,15 +295,13 @@ impl DeltaTracking {
             dot_range,
             ahead,
             gaps,
-            baselines,
             unsent,
             resets,
             // These fields are encoded.
             seen: _,
             drained: _,
             unbounded: _,
-            // These fields are 0 if there are no baselines and no live members.
-            sorted_baselines: _,
+            // These fields are 0 if there are no live members.
             digest: _,
             busy: _,
             partly_reset: _,
@@ -352,7 +312,6 @@ impl DeltaTracking {
         dot_range.is_none()
             && ahead.is_empty()
             && gaps.is_empty()
-            && baselines.is_empty()
             && resets.replaced.is_empty()
             && !resets.has_vector
             && !matches!(unsent, UnsentMembers::From(..))

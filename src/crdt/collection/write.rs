@@ -23,7 +23,6 @@ impl<V: Value> Collection<V> {
         self.begin_dot_range(write.replica());
         let mut is_new = false;
         self.upsert(name, (write.tombstones.gc_epoch(), true), |all, member, is_live| {
-            all.note_baseline(name, member, write.replica());
             all.note_replaced(member, write.replica());
             is_new = member.write(write, deadline, is_live, edit);
         });

@@ -17,11 +17,6 @@ impl Counter {
         })
     }
 
-    /// Implements [`Counting::has_commit`](crate::Counting::has_commit).
-    pub(crate) fn has_commit(&self) -> bool {
-        fold::has_commit(&self.cells) || fold::has_commit(&self.floats)
-    }
-
     #[cold]
     pub(super) fn reset_void_proposals(&mut self) {
         self.cells.merge_with(&fold::voided(&self.cells), CounterCell::merge);

@@ -2,11 +2,11 @@
 
 use super::{Field, FieldForm, Hash};
 use crate::canonical::CanonicalForm;
-use crate::packed_field::{self, PackedCells};
+use crate::packed_field::{self};
 use crate::wire::{Decoder, Encoder};
 use crate::{
-    Ages, Collection, Counter, Counting, DeadlineRegister, DeliveredWrites, FoldChange, Key,
-    LocalContribution, Mergeable, Packable, Packer, Unpacker, Value, Visible, Write,
+    Ages, Collection, Counter, Counting, DeadlineRegister, FoldChange, Key, LocalContribution,
+    Mergeable, Packable, Packer, Unpacker, Value, Visible, Write,
 };
 use headcount_base::codec::Malformed;
 use headcount_base::{Name, Replica, Stamp, Tag};
@@ -122,11 +122,6 @@ impl Mergeable for Field {
         }
     }
 
-    fn undelivered(&self, delivered: &DeliveredWrites<'_>, theirs: Option<&Field>) -> Field {
-        let theirs = theirs.map(Field::to_counter).unwrap_or_default();
-        Field::of_counter(self.to_counter().undelivered(delivered, &theirs))
-    }
-
     fn written_by(&self, node: u32) -> Field {
         Field::of_counter(self.to_counter().written_by(node))
     }
@@ -176,10 +171,6 @@ impl Counting for Field {
         }
     }
 
-    fn has_commit(&self) -> bool {
-        matches!(&self.0, FieldForm::Whole(counter) if counter.has_commit())
-    }
-
     fn fold_change(&self, change: FoldChange<'_>, other: &Field) -> Option<Field> {
         matches!(self.0, FieldForm::Count { .. } | FieldForm::Whole(_)).then_some(())?;
         self.to_counter().fold_change(change, &other.to_counter()).map(Field::of_counter)
@@ -204,14 +195,6 @@ impl Counting for Field {
                 self.to_counter().exceeds(me, known.as_ref())
             }
         }
-    }
-
-    fn unpack_own(from: &Unpacker<'_>, me: Replica) -> LocalContribution {
-        let Some(mut cells) = PackedCells::of(from.value, from.base()) else {
-            return Field::unpack(from).own(me);
-        };
-        let own = cells.find(|(index, _)| from.replica(*index) == me);
-        own.map(|(_, cell)| cell.to_cell().contribution()).unwrap_or_default()
     }
 }
 

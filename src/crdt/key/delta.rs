@@ -3,7 +3,7 @@
 use super::Key;
 use crate::{Collections, Counter, Counting, Field, Hash, Incarnation, LocalContribution, Members};
 use crate::{MemberCursor, MemberScan, MemberVisitor, ScanBudget};
-use headcount_base::{Replica, Stamp};
+use headcount_base::Replica;
 
 impl Key {
     /// Takes the delta for the batch log of `me`. It has the whole state of the key, except for
@@ -114,29 +114,10 @@ impl Key {
         self.newest().map(|incarnation| incarnation.counter.own(me)).unwrap_or_default()
     }
 
-    /// Adds to `own` the counter cells of the replica `me` that it lacks, from the newest
-    /// incarnation and its members.
-    pub fn complete_own(&self, me: Replica, own: &mut LocalContribution) {
-        let cells = self.own(me);
-        if own.opened == Stamp::NEVER {
-            (own.opened, own.added, own.subtracted) = (cells.opened, cells.added, cells.subtracted);
-        }
-        own.float = own.float.take().or(cells.float);
-        for (_, members) in self.newest().into_iter().flat_map(|it| it.collections.each()) {
-            members.complete_own(me, own);
-        }
-    }
-
     /// The local contribution of the replica `me` to a hash field in the newest incarnation.
     pub fn own_of_field(&self, me: Replica, field: &[u8]) -> LocalContribution {
         let hash = self.newest().and_then(Incarnation::members::<Field>);
         hash.and_then(|hash| hash.get(field)).map(|field| field.own(me)).unwrap_or_default()
-    }
-
-    /// The collections that may have baselines. Only those of the newest incarnation count, as in
-    /// [`Key::own`].
-    pub fn newest_collections(&self) -> impl Iterator<Item = &dyn Members> {
-        self.newest().into_iter().flat_map(|it| it.collections.each()).map(|(_, it)| it as _)
     }
 
     /// Whether `other` has increments of the replica `me` that this key lacks. If `me` is this

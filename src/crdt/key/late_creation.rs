@@ -6,9 +6,8 @@
 //! first deletes what it has of the expired key.
 
 use super::Key;
-use super::undelivered::have_overlap;
 use crate::deadline::REACH_MS;
-use crate::{DeadlineRegister, Incarnation, Write};
+use crate::{DeadlineRegister, Incarnation, Tombstones, Write};
 use headcount_base::{Stamp, Tag, is_planted};
 
 impl Incarnation {
@@ -71,4 +70,17 @@ impl Key {
         }
         has_changed
     }
+}
+
+/// Whether `theirs` has a live write that `mine` has observed, so that deleting `mine` would remove
+/// it.
+fn have_overlap(mine: &Incarnation, theirs: &Incarnation) -> bool {
+    let (mut deleted, mut rest) = (mine.clone(), theirs.clone());
+    deleted.reset(Tombstones::KEEP);
+    rest.merge(&deleted, Tombstones::KEEP);
+    let live = |incarnation: Incarnation| {
+        let lasting = Incarnation { deadline: DeadlineRegister::default(), ..incarnation };
+        Key { incarnations: [lasting].into_iter().collect() }.fingerprint(&[], 0)
+    };
+    live(rest) != live(theirs.clone())
 }

@@ -1,6 +1,5 @@
 //! Keys: their incarnations, and what users see of them.
 
-mod archive;
 mod collect;
 mod delta;
 mod dropped;
@@ -17,7 +16,6 @@ mod scores;
 mod shapes;
 mod stale_update;
 mod tombstones;
-mod undelivered;
 mod wire;
 
 pub use dropped::Dropped;

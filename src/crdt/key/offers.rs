@@ -6,7 +6,6 @@
 
 use super::Key;
 use super::dropped::{Dropped, DroppedPart};
-use super::undelivered::REJOIN_EPOCH;
 use crate::deadline::{REACH_MS, SAME_REQUEST_MS};
 use crate::{DeadlineRegister, Incarnation, Write};
 use headcount_base::{Replica, Stamp, Tag, is_planted};
@@ -73,9 +72,7 @@ impl Incarnation {
     /// Whether the `deadline` of the incarnation `of` applies to this one, which has none.
     fn may_adopt(&self, of: Tag, deadline: DeadlineRegister, created: Stamp) -> bool {
         let (tag, own) = (deadline.tag(), self.deadline.tag());
-        // A rejoining node writes a deadline again, with a later stamp than its command had.
-        let is_set_later = created < tag.stamp && tag.replica.epoch != REJOIN_EPOCH;
-        let is_in_time = is_set_later || !deadline.is_past(created.ms());
+        let is_in_time = created < tag.stamp || !deadline.is_past(created.ms());
         if !of.replica.is_for_deadlines() {
             return is_in_time && tag > self.id.max(own);
         }

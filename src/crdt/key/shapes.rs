@@ -3,8 +3,8 @@
 use super::Key;
 use crate::wire::{Decoder, Encoder};
 use crate::{
-    Compact, Count, CountDelta, Counter, DeadlineRegister, Field, FieldCount, Kind,
-    LocalContribution, Members, MembersDelta, Plain, StringPatch,
+    Compact, Count, CountDelta, Counter, DeadlineRegister, Field, Members, MembersDelta, Plain,
+    StringPatch,
 };
 use headcount_base::{Stamp, Tag};
 use std::borrow::Cow;
@@ -20,7 +20,7 @@ pub enum Delta<'a> {
     /// but counts.
     OwnCounts(Tag, DeadlineRegister, &'a Compact<Field>),
     /// The id of a hash that has never had a deadline, and this replica's count of one field.
-    FieldCount(Tag, &'a FieldCount<'a>),
+    FieldCount(Tag, &'a CountDelta<'a>),
     Key(&'a Key),
     /// A change within a long string. Only the log of a node without peers records it.
     Patch(StringPatch<'a>),
@@ -58,24 +58,6 @@ impl Delta<'_> {
         let mut out = Encoder::new(Stamp::NEVER);
         out.delta(self);
         Decoder::new(&out.finish()).ok()?.key().ok()
-    }
-
-    /// Visits the members that have baselines ([`Members::for_each_baseline`]), each with the type
-    /// of its collection.
-    pub fn for_each_baseline(&self, mut visit: impl FnMut(Kind, &[u8], &LocalContribution)) {
-        let mut visit_all = |members: &dyn Members| {
-            members.for_each_baseline(&mut |name, own| visit(members.kind(), name, own));
-        };
-        match self {
-            Delta::Members(.., members) => visit_all(*members),
-            Delta::OwnCounts(.., fields) => visit_all(*fields),
-            Delta::FieldCount(_, count) => {
-                let (name, own) = count.baseline();
-                visit(Kind::Hash, name, &own);
-            }
-            Delta::Key(key) => key.newest_collections().for_each(visit_all),
-            _ => {}
-        }
     }
 }
 

@@ -7,9 +7,7 @@ use super::index::LimitIndex;
 use crate::canonical::hash_tag;
 use crate::wire::{Decoder, Encoder};
 use crate::{Counting, Mergeable, Packable};
-use crate::{
-    DeliveredWrites, Key, MemberDeadline, PackedValue, Packer, TypeRules, Unpacker, Value, Write,
-};
+use crate::{Key, MemberDeadline, PackedValue, Packer, TypeRules, Unpacker, Value, Write};
 use headcount_base::codec::Malformed;
 use headcount_base::limit::Reservation;
 use headcount_base::{Stamp, Tag};
@@ -199,20 +197,6 @@ impl Value for HeldAmounts {
 impl Mergeable for HeldAmounts {
     fn is_blank(&self) -> bool {
         *self == HeldAmounts::default()
-    }
-
-    /// Returns a named holder's reservation only if this node wrote it and has not delivered it.
-    /// The reservation may be another node's, which this node must not bring back.
-    fn undelivered(
-        &self,
-        delivered: &DeliveredWrites<'_>,
-        _theirs: Option<&HeldAmounts>,
-    ) -> HeldAmounts {
-        if self.is_window || delivered.lacks(self.tag) {
-            self.clone()
-        } else {
-            HeldAmounts::default()
-        }
     }
 
     /// Resets the observed reservations. A window keeps the reset amounts, because its replica may

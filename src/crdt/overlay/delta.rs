@@ -1,7 +1,7 @@
 //! Deltas: parts of an overlay that peers merge into their state.
 
 use super::{Overlay, OverlayCells, UnstableCell};
-use crate::{DeliveredWrites, GcEpoch, ReplicaMap};
+use crate::{GcEpoch, ReplicaMap};
 use headcount_base::{Replica, Stamp, Tag};
 
 /// This node's changes to an overlay since the last delta.
@@ -128,70 +128,6 @@ impl<C: OverlayCells> Overlay<C> {
         let dead = self.unstable.iter().filter(|(_, unstable)| unstable.value.is_none());
         dead.for_each(|(key, unstable)| part.add_unstable(*key, *unstable));
         part
-    }
-
-    /// The live cells that were not `delivered`, and that the cluster's state `theirs` lacks.
-    pub(crate) fn undelivered(
-        &self,
-        delivered: &DeliveredWrites<'_>,
-        theirs: Option<&Overlay<C>>,
-    ) -> Overlay<C> {
-        let mut part = Overlay::default();
-        // An undelivered cell can be stable only if the node had no peers at the time. Stable cells
-        // have no stamps of their own, so they all get the writer's latest one.
-        let stable = self.stable.get(delivered.writer).map(|at| Tag::new(*at, delivered.writer));
-        if let Some(tag) = stable.filter(|tag| delivered.lacks(*tag)) {
-            self.visible
-                .cells()
-                .for_each(|(position, value)| part.add_received(position, tag, Some(value)));
-        }
-        for (key, unstable) in &self.unstable {
-            let is_known = theirs.is_some_and(|theirs| theirs.has_seen(*key, unstable));
-            if delivered.lacks(unstable.tag) && unstable.value.is_some() && !is_known {
-                part.add_unstable(*key, *unstable);
-            }
-        }
-        part
-    }
-
-    /// A tombstone for each cell of `node` that is collected with the GC epoch `upto`. That
-    /// includes live cells, because they lose their tags then, and leave no tombstones later.
-    pub(crate) fn tombstones_for(&self, node: u32, upto: GcEpoch) -> Overlay<C> {
-        let mut part = Overlay::default();
-        for (key, unstable) in &self.unstable {
-            if unstable.tag.replica.node == node && unstable.gc_epoch <= upto {
-                part.add_unstable(*key, UnstableCell { value: None, ..*unstable });
-            }
-        }
-        part
-    }
-
-    /// The undelivered cells without the `archived` ones. The archived tombstones must not be
-    /// merged, because the members may still show these cells.
-    pub(crate) fn without_archived(&self, archived: &Overlay<C>) -> Overlay<C> {
-        let mut part = self.only_tombstones();
-        for (key, unstable) in &self.unstable {
-            if unstable.value.is_some() && !archived.has_seen(*key, unstable) {
-                part.add_unstable(*key, *unstable);
-            }
-        }
-        part
-    }
-
-    /// Whether this state has seen an unstable cell of another state, as live or as reset. A later
-    /// cell of the same writer does not prove that, because there may have been a causal gap. So if
-    /// the cell is stable here, its position must also show its value, or one that another writer
-    /// may have put there later.
-    fn has_seen(&self, key: C::Key, unstable: &UnstableCell) -> bool {
-        if let Some(known) = self.unstable.get(&key) {
-            return known.tag >= unstable.tag;
-        }
-        let is_later = |tag: Tag| tag > unstable.tag && tag.replica != unstable.tag.replica;
-        let shows = |value| self.visible.shows(C::position(key), value);
-        let is_replaced =
-            C::REPLACES && (0..=C::VALUE_MAX).any(shows) && self.seen.tags().any(is_later);
-        let is_shown = unstable.value.is_some_and(|value| shows(value) || is_replaced);
-        self.stable_reset.includes(unstable.tag) || (is_shown && self.seen.includes(unstable.tag))
     }
 
     /// Adds an unstable cell that the overlay does not have yet.

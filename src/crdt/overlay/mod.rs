@@ -138,7 +138,7 @@ impl<C: OverlayCells> Overlay<C> {
     }
 
     /// Whether a cell is reset here that may be stable, and so still visible, on another node. A
-    /// removed node brings such resets.
+    /// node that has just joined can make such resets.
     pub(crate) fn has_late_resets(&self) -> bool {
         self.unstable.values().any(|it| it.value.is_none() && self.stable.includes(it.tag))
     }
@@ -389,7 +389,7 @@ impl<C: OverlayCells> Overlay<C> {
 
 impl Overlay<Bitmap> {
     /// Whether `other` has an unstable cell that this state has seen, with another result. The cell
-    /// of a removed node wins only where the later write has lost its tag.
+    /// of a node that was no member wins only where the later write has lost its tag.
     pub(crate) fn is_contradicted_by(&self, other: &Overlay<Bitmap>) -> bool {
         other.unstable.iter().any(|(position, cell)| {
             self.seen.includes(cell.tag)

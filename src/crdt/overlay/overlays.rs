@@ -2,7 +2,7 @@
 
 use super::{BitOverlay, RegisterOverlay};
 use crate::wire::{Decoder, Encoder, flag_if};
-use crate::{DeliveredWrites, GcEpoch, Register, Tombstones};
+use crate::{GcEpoch, Register, Tombstones};
 use headcount_base::codec::Malformed;
 use headcount_base::{Replica, Stamp, Tag};
 
@@ -96,28 +96,6 @@ impl Overlays {
         let is_known = base.tag() == self.sent_base || !me.reports(base.tag().replica);
         self.sent_base = base.tag();
         !(base.is_live() && is_known)
-    }
-
-    /// Applies [`Overlay::undelivered`](super::Overlay::undelivered) to bits and registers.
-    pub(crate) fn undelivered(
-        &self,
-        delivered: &DeliveredWrites<'_>,
-        theirs: Option<&Overlays>,
-    ) -> Overlays {
-        let bits = self.bits.undelivered(delivered, theirs.map(|theirs| &theirs.bits));
-        Overlays::of(bits, self.registers.undelivered(delivered, theirs.map(|it| &it.registers)))
-    }
-
-    pub(crate) fn tombstones_for(&self, node: u32, upto: GcEpoch) -> Overlays {
-        Overlays::of(
-            self.bits.tombstones_for(node, upto),
-            self.registers.tombstones_for(node, upto),
-        )
-    }
-
-    pub(crate) fn without_archived(&self, archived: &Overlays) -> Overlays {
-        let bits = self.bits.without_archived(&archived.bits);
-        Overlays::of(bits, self.registers.without_archived(&archived.registers))
     }
 
     pub(crate) fn max_stamp(&self) -> Stamp {

@@ -4,7 +4,7 @@ use super::share::{ScoreCell, ScoreShare};
 use super::{DoubleDouble, Score};
 use crate::fold::{self, FoldChange};
 use crate::fold_cell::FoldCell;
-use crate::{LocalContribution, Mergeable, ReplicaMap};
+use crate::{Mergeable, ReplicaMap};
 use headcount_base::Stamp;
 
 /// Implements [`Counting::fold_change`](crate::Counting::fold_change).
@@ -39,10 +39,6 @@ fn shares_of(cells: &ReplicaMap<ScoreCell>) -> ReplicaMap<ScoreShare> {
 impl FoldCell for ScoreCell {
     fn empty(opened: Stamp) -> ScoreCell {
         ScoreCell { opened, ..ScoreCell::default() }
-    }
-
-    fn of_baseline(own: &LocalContribution) -> Option<ScoreCell> {
-        Some(ScoreShare::reset_of(own.score.as_deref()?).cell)
     }
 
     fn opened(&self) -> Stamp {

@@ -1,7 +1,6 @@
 //! Shares: one replica's part of a score.
 
 use super::DoubleDouble;
-use crate::LocalScore;
 use headcount_base::Stamp;
 
 /// One replica's part of a score: the base that it has written, and the counter cell with its
@@ -64,14 +63,6 @@ pub(super) struct ScoreCell {
 }
 
 impl ScoreShare {
-    /// Creates a share that resets the increments which a baseline has recorded.
-    pub(crate) fn reset_of(own: &LocalScore) -> ScoreShare {
-        let sum = DoubleDouble::of_bits(own.sum);
-        let mut cell = ScoreCell { opened: own.opened, seq: own.seq, sum, ..ScoreCell::default() };
-        cell.reset();
-        ScoreShare { base: ScoreBase::default(), cell }
-    }
-
     /// Whether anything is live.
     pub(crate) fn has_value(&self) -> bool {
         self.base.score.is_some() || !self.cell.is_reset()

@@ -72,11 +72,6 @@ impl DoubleDouble {
     pub(super) fn bits(self) -> [u64; 2] {
         [self.high.to_bits(), self.low.to_bits()]
     }
-
-    pub(super) fn of_bits(bits: [u64; 2]) -> DoubleDouble {
-        let [high, low] = bits.map(f64::from_bits);
-        DoubleDouble { high, low }
-    }
 }
 
 /// The rounded sum of two doubles, and its exact rounding error (Knuth).

@@ -1,5 +1,4 @@
 use super::*;
-use crate::DeliveredWrites;
 use crate::Packable;
 use crate::wire::{Decoder, Encoder};
 use headcount_base::codec::Malformed;
@@ -184,20 +183,6 @@ fn a_small_whole_score_is_short_on_the_wire() {
         encoded(&written(1, A, 7.0)).len() - encoded(&Score::default()).len(),
         4 + replica_bytes
     );
-}
-
-#[test]
-fn increments_that_were_delivered_and_deleted_do_not_come_back() {
-    let mut score = written(1, A, 10.0);
-    count(&mut score, 2, A, 1.0);
-    let (had, theirs) = (crate::Counting::own(&score, A), score.clone());
-    count(&mut score, 5, A, 2.0);
-    let (upto, missing) = (tag(3, A).stamp, crate::MissingWrites::Deleted);
-    let delivered =
-        DeliveredWrites { writer: A, upto, counts: Some(&had), missing, has_archived: false };
-    assert_eq!(joined(&theirs, &score.undelivered(&delivered, Some(&theirs))).get(), Some(13.0));
-    assert_eq!(score.undelivered(&delivered, None).get(), Some(2.0));
-    assert_eq!(score.undelivered(&DeliveredWrites { counts: None, ..delivered }, None).get(), None);
 }
 
 /// A damaged payload can have such a share. Its node could not read its log again if the share was

@@ -1,11 +1,11 @@
 //! Scores as the values of a sorted set's members.
 
-use super::share::{ScoreBase, ScoreCell, ScoreShare};
+use super::share::{ScoreCell, ScoreShare};
 use super::{Score, ScoreForm, ScoreOrder, restored, retired};
 use crate::wire::{Decoder, Encoder};
 use crate::{
-    Ages, Collection, DeliveredWrites, FoldChange, Key, LocalContribution, LocalScore, Packer,
-    ReplicaMap, Unpacker, Value, Write, fold,
+    Ages, Collection, FoldChange, Key, LocalContribution, LocalScore, Packer, ReplicaMap, Unpacker,
+    Value, Write,
 };
 use crate::{Counting, Mergeable, Packable};
 use headcount_base::codec::Malformed;
@@ -93,25 +93,6 @@ impl Mergeable for Score {
         self.shares(stamps).unwrap_or_default()
     }
 
-    /// As [`Counter::undelivered`](crate::Counter::undelivered), but without tombstones.
-    fn undelivered(&self, delivered: &DeliveredWrites<'_>, theirs: Option<&Score>) -> Score {
-        let share_of = |score: &Score| score.shares(|shares| shares.get(delivered.writer).copied());
-        let mut share = share_of(self).unwrap_or_default();
-        if share.base.stamp <= delivered.upto {
-            share.base = ScoreBase::default();
-        }
-        let (opened, theirs) = (share.cell.opened, theirs.and_then(share_of).unwrap_or_default());
-        let is_live = theirs.cell.opened == opened && !theirs.cell.is_reset();
-        if delivered.is_deleted(opened, is_live) {
-            match delivered.counts.and_then(|counts| counts.score.as_deref()) {
-                Some(had) if had.opened == opened => share.merge(&ScoreShare::reset_of(had)),
-                _ => share.cell = ScoreCell::default(),
-            }
-        }
-        let part = (share != ScoreShare::default()).then_some((delivered.writer, share));
-        Score::of(part.into_iter().collect())
-    }
-
     fn written_by(&self, node: u32) -> Score {
         let mut part = self.clone();
         part.change(|shares| shares.retain(|replica, _| replica.node == node));
@@ -155,10 +136,6 @@ impl Counting for Score {
 
     fn is_folded(&self) -> bool {
         self.shares(ReplicaMap::has_folds)
-    }
-
-    fn has_commit(&self) -> bool {
-        self.is_folded() && fold::has_commit(&self.shares(retired::cells_of))
     }
 
     fn fold_change(&self, change: FoldChange<'_>, other: &Score) -> Option<Score> {

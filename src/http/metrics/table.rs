@@ -130,7 +130,7 @@ pub(crate) const TABLE: &[Metric] = &[
     gauge("data_age_ms", "headcount_cluster_data_age_seconds", "Age of the oldest write that this node may lack.").milliseconds(),
     gauge("window_bytes", "headcount_cluster_window_bytes", "Batches that are kept for peers that lag."),
     gauge("keys_waiting", "headcount_cluster_keys_waiting", "Changed keys that are not in a batch yet."),
-    gauge("keys_in_doubt", "headcount_cluster_keys_in_doubt", "Keys that are still to be compared with the others, after they had removed this node."),
+    gauge("keys_in_doubt", "headcount_cluster_keys_in_doubt", "Always 0."),
     gauge("tombstones_waiting", "headcount_cluster_tombstones", "Keys with deletions that not all members have confirmed."),
     gauge("garbage_bytes", "headcount_cluster_garbage_bytes", "Deleted and expired data that waits for members."),
     gauge("garbage_bounded", "headcount_cluster_garbage_bounded", "1 if nothing of new keys is kept for absent members."),

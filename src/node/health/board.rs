@@ -69,7 +69,9 @@ impl Board {
             (state.user_digests, state.measured.users) = (cache, Some(users));
         }
         let free_bytes = node.disk().and_then(|_| free_disk_bytes(&node.config().dir));
+        let folders_aside = node.disk().map(|_| headcount_log::folders_aside(&node.config().dir));
         self.0.lock().measured.free_bytes = free_bytes;
+        self.0.lock().measured.folders_aside = folders_aside.unwrap_or_default();
         let (facts, _) = self.refresh(node, SCRIPT_WAIT);
         let report = self.0.lock().next_report(&facts);
         if let Some((cluster, report)) = node.cluster.as_ref().zip(report) {

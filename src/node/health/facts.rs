@@ -17,6 +17,7 @@ use headcount_replication::{
 use headcount_store::{Conflict, RecordingMemory, RecordingStatus, allocator};
 use headcount_system as system;
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
@@ -33,6 +34,8 @@ fn noticeable(age_ms: u64) -> u64 {
 #[derive(Default)]
 pub(crate) struct Measured {
     pub(crate) free_bytes: Option<u64>,
+    /// The folders with data that this node has given up.
+    pub(crate) folders_aside: Vec<PathBuf>,
     pub(crate) users: Option<UserDigests>,
     keys: KeyCounts,
     /// The recent health reports of the peers.
@@ -116,6 +119,8 @@ pub(crate) struct Facts {
     pub(crate) has_snapshot_failed: bool,
     /// Free space of the file system, if it is known.
     pub(crate) free_bytes: Option<u64>,
+    /// The folders with data that this node has given up.
+    pub(crate) folders_aside: Vec<PathBuf>,
     /// Bytes that the next snapshot takes beside the present files.
     pub(crate) snapshot_bytes: u64,
     pub(crate) has_backup_failed: bool,
@@ -184,6 +189,7 @@ impl Facts {
             disk_failure: disk.and_then(|disk| disk.failure()),
             has_snapshot_failed: snapshot.is_some_and(|last| last.has_last_failed()),
             free_bytes: measured.free_bytes,
+            folders_aside: measured.folders_aside.clone(),
             snapshot_bytes: snapshot.map_or(0, |last| last.bytes)
                 + stats(|it| it.log_bytes.load(Relaxed)),
             has_backup_failed: node.has_backup_failed.load(Relaxed),
@@ -284,6 +290,7 @@ impl Facts {
             disk_failure: None,
             has_snapshot_failed: false,
             free_bytes: Some(1 << 40),
+            folders_aside: Vec::new(),
             snapshot_bytes: 0,
             has_backup_failed: false,
             last_backup_s: 0,

@@ -23,14 +23,14 @@ fn held(facts: &Facts, _: &Rises) -> Option<Problem> {
         true => "It levels off: nothing is kept of keys and members that are created from now on.",
         false => "It grows with everything that is deleted or expires.",
     });
-    let removal_ms =
-        peers.iter().any(|it| !it.is_reached()).then(|| forget_ms.saturating_sub(away_ms));
+    let is_away = peers.iter().any(|it| !it.is_reached());
+    let removal_ms = (is_away && forget_ms > 0).then(|| forget_ms.saturating_sub(away_ms));
     let full_in_ms = full_in_ms.filter(|it| removal_ms.is_none_or(|removal_ms| *it < removal_ms));
     if full_in_ms == Some(0) {
         effect += " maxmemory is reached.";
     } else if let Some(left_ms) = full_in_ms {
         effect += &format!(
-            " At the current rate maxmemory is reached in {}. Only a majority can remove a node before that.",
+            " At the current rate maxmemory is reached in {}. Writes are refused then.",
             time(left_ms)
         );
     } else if let Some(left_ms) = removal_ms {
@@ -46,7 +46,7 @@ fn held(facts: &Facts, _: &Rises) -> Option<Problem> {
     Some(
         Problem::new(severity, "garbage-held", title)
             .effect(effect)
-            .advice(match removal_ms.is_some() || facts.config.appendonly {
+            .advice(match is_away || facts.config.appendonly {
                 true => "Repair the node or its network. If it is gone for good, remove it by CLUSTER FORGET.",
                 false => "Nodes without a log confirm deletions by snapshots. Save more often, or set appendonly yes.",
             })

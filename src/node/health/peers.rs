@@ -10,6 +10,7 @@ use headcount_replication::{PeerStatus, Remedy, Service, WorstProblem};
 
 pub(crate) const CHECKS: &[Check] = &[
     removed,
+    set_aside,
     voter_log,
     no_quorum,
     missing_voters,
@@ -23,6 +24,8 @@ pub(crate) const CHECKS: &[Check] = &[
 
 /// Time for which an event is reported as a problem.
 const RECENT_MS: u64 = 60_000;
+/// Time for which a node without a disk reports that it has given up its keys.
+const GAVE_UP_MS: u64 = 24 * 3_600_000;
 /// Lag of a peer that users notice.
 const LAG_MS: u64 = 5_000;
 /// Time that nodes have to agree after a member has come or gone.
@@ -32,18 +35,37 @@ fn peers(facts: &Facts) -> &[PeerStatus] {
     facts.cluster.as_ref().map_or(&[], |status| &status.peers)
 }
 
-/// Reports that the cluster has removed this node, which cannot rejoin yet.
+/// Reports that this node stays out of the cluster, which refuses its data.
 fn removed(facts: &Facts, _: &Rises) -> Option<Problem> {
-    let awaited = &facts.cluster.as_ref()?.awaited;
-    let names: Vec<String> = awaited.iter().map(|node| format!("{node:08x}")).collect();
-    let names = names.join(", ");
-    let title = format!("The cluster has removed this node, and it cannot rejoin without {names}");
-    let problem = Problem::new(Severity::Critical, "forgotten", title)
-        .effect("Until it has rejoined, clients see other counts here than on the other nodes.")
-        .advice(format!("Start {names}. For each that is gone for good, run this on another node:"))
-        .command(format!("CLUSTER FORGET {}", names.split(',').next().unwrap_or_default()))
-        .docs("concepts/failures.md#nodes-that-stop-or-fail");
-    (!awaited.is_empty()).then_some(problem)
+    let standoff = facts.cluster.as_ref()?.standoff.as_ref()?;
+    let problem = Problem::new(Severity::Critical, "forgotten", standoff.title())
+        .effect("What clients write to this node does not reach the cluster.")
+        .advice(standoff.advice())
+        .docs("operate/removed-nodes.md#a-node-that-stays-out");
+    Some(problem)
+}
+
+/// Reports that this node has given up its keys. A node with a disk says so until an operator has
+/// deleted the files.
+fn set_aside(facts: &Facts, _: &Rises) -> Option<Problem> {
+    let gave_up_ms = facts.cluster.as_ref()?.gave_up_ms;
+    let is_recent = |at_ms| !facts.has_disk && facts.now_ms.since(at_ms) < GAVE_UP_MS;
+    let advice = match facts.folders_aside.last() {
+        Some(folder) => {
+            format!("Compare {} with the cluster, and then delete it.", folder.display())
+        }
+        None if gave_up_ms.is_some_and(is_recent) => {
+            "The node has no disk, so these writes are lost.".to_owned()
+        }
+        None => return None,
+    };
+    let title =
+        "This node has set its data aside and joined empty: it was removed, or had old data";
+    let problem = Problem::new(Severity::Warning, "data-set-aside", title)
+        .effect("What only this node had counted is missing from the cluster.")
+        .advice(advice)
+        .docs("operate/removed-nodes.md#read-the-files");
+    Some(problem)
 }
 
 /// The worst problem of a peer, as it has reported it.
@@ -299,11 +321,16 @@ pub(super) mod tests {
 
     #[test]
     fn a_removed_node_says_for_whom_it_waits() {
-        let status = Status { awaited: vec![NodeId::new(7), NodeId::new(8)], ..Status::default() };
+        let status = Status {
+            standoff: Some(headcount_replication::Standoff::Awaits(vec![
+                NodeId::new(7),
+                NodeId::new(8),
+            ])),
+            ..Status::default()
+        };
         let problems = found(&Facts { cluster: Some(status), ..Facts::healthy() });
         assert_eq!(problems[0].kind, "forgotten");
-        assert!(problems[0].title.ends_with("without 00000007, 00000008"), "{problems:?}");
-        assert_eq!(problems[0].command.as_deref(), Some("CLUSTER FORGET 00000007"));
+        assert!(problems[0].title.ends_with("waits for 00000007, 00000008"), "{problems:?}");
     }
 
     #[test]

@@ -10,6 +10,7 @@ use std::borrow::Cow;
 pub const PROBLEM_KINDS: &[&str] = &[
     "backup-fails", "backup-old", "busy-script", "certificate", "clients-nearly-refused",
     "clients-refused", "clocks-differ", "conflicts", "data-lost", "data-partial",
+    "data-set-aside",
     "disk-nearly-full", "disk-slow", "disk-stuck", "events-unread", "events-wait", "evicting",
     "forgotten", "garbage-held", "group-down", "link-down", "link-one-way", "loading", "log-fails",
     "group-in-one-region", "link-tunnelled", "majority-in-one-region", "region-missing",

@@ -63,10 +63,6 @@ impl Confirmations for SideReports<'_> {
         self.by_node().map(passed_ms).min().unwrap_or(UnixMs::NEVER)
     }
 
-    fn partly_delivered(&self) -> Vec<NodeId> {
-        self.all.partly_delivered()
-    }
-
     fn reports(&self) -> impl Iterator<Item = Option<&VersionReport>> {
         self.by_node().map(|(_, report)| report)
     }

@@ -137,13 +137,6 @@ impl Visits {
         Some(self.visitors.get(&node)?.visit.as_ref()?.began_ms)
     }
 
-    /// Puts a member on probation that was removed, so that it stays out until its garbage is gone.
-    pub(crate) fn note_removed(&mut self, node: NodeId) {
-        let visitor = self.visitors.entry(node).or_default();
-        (visitor.visit, visitor.left_s) = (None, self.now_s);
-        (visitor.failures, visitor.probation_s) = (FAILURES_MAX, PROBATION_S_MIN);
-    }
-
     /// Records that a node has dialled or answered, and returns whether it has to stay out. A node
     /// without a directory has a new id at each start, and is known by its address. `is_wary`
     /// imposes the shortest probation on a node that has not failed yet.

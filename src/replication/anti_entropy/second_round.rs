@@ -1,6 +1,6 @@
 //! Decides when a node compares itself with its group once more, after a peer has connected.
 //!
-//! Members drop the same garbage at different times. A node that joins or rejoins meanwhile lacks
+//! Members drop the same garbage at different times. A node that joins meanwhile lacks
 //! garbage that some still have, and one that restarts gets garbage back from its log. The same
 //! write then merges differently on different nodes: on one of them, an expired key incarnation may
 //! hide it. No version vector shows that, and a round cannot repair it while the garbage is there.

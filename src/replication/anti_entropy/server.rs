@@ -130,8 +130,7 @@ impl SyncServer {
         })
     }
 
-    /// Answers with these keys even if the asking node does not keep them, because a removed node
-    /// compares its own writes with the states of other groups.
+    /// Answers with the states of these keys.
     fn named(&self, keys: &[(u16, Vec<u8>)], known: AnswerContext<'_>) -> PreparedAnswer {
         let mut answer = self.draft(known);
         let named = keys

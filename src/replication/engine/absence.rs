@@ -6,20 +6,16 @@ use crate::anti_entropy::SecondRound;
 use crate::caller::Now;
 use crate::journal::Journal;
 use crate::peers::PeerState;
-use crate::status::{GarbageStatus, Health};
+use crate::status::GarbageStatus;
 use crate::versions::VersionReports;
 use crate::wire::message::{SideReport, VersionReport};
-use crate::wire::{Greeting, MemberState, vector};
+use crate::wire::{Greeting, vector};
 use headcount_base::{NodeId, is_planted};
 use headcount_store::Keyspace;
 use rand::RngExt;
-use std::collections::BTreeSet;
 
 /// A connected member lags if garbage has waited this long for it.
 const LAGGING_MS: u64 = 5_000;
-
-/// A member that runs is removed only after lagging for so many times `cluster-node-timeout`.
-const STALLED_TIMEOUTS: u64 = 4;
 
 impl ReplicationEngine {
     /// Measures what waits for other members, and acts if that is too much.
@@ -27,15 +23,15 @@ impl ReplicationEngine {
         let away = self.review_members(now);
         let waits_long = self.collector.since_ms().is_some_and(|it| now.mono_ms >= it + LAGGING_MS);
         if keyspace.has_peers() && (waits_long || !self.absence.awaited.is_empty()) {
-            let other_bytes =
-                self.collector.old_names_bytes() + self.outbound.batch_log().notes_bytes();
-            self.absence.garbage.measure(keyspace, other_bytes, now);
+            self.absence.garbage.measure(keyspace, self.collector.old_names_bytes(), now);
         } else {
             self.absence.garbage = HeldGarbage::default();
         }
         let (bytes, memory) = (self.absence.garbage.bytes(), keyspace.memory.get());
         let budget = budget_bytes(self.settings(), memory);
         self.absence.is_over_budget = bytes > budget || self.sides_of_peers().next().is_some();
+        let awaited = self.absence.awaited.iter().copied().filter(|_| bytes > budget);
+        self.gate.published().set_garbage_waits_for(awaited.collect());
         // A smaller side needs a new fence, which makes all names old. So a node of the side that
         // loses its connections gets a budget of its own.
         let is_needed = match &mut self.absence.side {
@@ -51,9 +47,6 @@ impl ReplicationEngine {
         if is_needed && !away.is_empty() && self.may_have_side(now) {
             self.end_side();
             self.absence.side = Some(Side::new(self.view.hash(), away, self.rng.random(), bytes));
-        }
-        if self.absence.garbage.is_critical(memory) {
-            self.remove_awaited(now);
         }
     }
 
@@ -96,9 +89,7 @@ impl ReplicationEngine {
 
     /// Whether data can reach this node only from its clients and its connected peers.
     fn may_have_side(&self, now: Now) -> bool {
-        !self.identity.is_asking()
-            && self.rejoining.waiting() == 0
-            && !self.collector.record().is_merging(now)
+        !self.identity.is_asking() && !self.collector.record().is_merging(now)
     }
 
     /// Ends the side or its fence if they no longer hold. Call this before relying on either.
@@ -212,43 +203,6 @@ impl ReplicationEngine {
         let is_wary = is_outside && self.absence.has_fence() && self.absence.garbage.is_tight();
         (is_wary || self.absence.is_over_budget && 2 * here >= self.view.members().count())
             && self.absence.visits.keeps_out(peer, is_wary)
-    }
-
-    /// Removes the members for which the garbage waits, if the others are a majority.
-    fn remove_awaited(&mut self, now: Now) {
-        let (me, timeout_ms) = (self.settings().node, self.settings().node_timeout_ms);
-        let members = self.view.members().map(|entry| entry.node);
-        let here: BTreeSet<NodeId> =
-            members.filter(|it| !self.absence.awaited.contains(it)).collect();
-        for (node, _) in self.view.missing(&here) {
-            let Some(peer) = self.peers.get(&node) else { continue };
-            let stalled_ms = STALLED_TIMEOUTS * timeout_ms;
-            let is_due = match self.absence.visits.began_ms(node) {
-                // Without a log, nodes confirm nothing between their snapshots.
-                Some(began_ms) => {
-                    now.mono_ms >= began_ms + stalled_ms
-                        && self.lags(node, stalled_ms, now)
-                        && self.journal.as_ref().is_none_or(Journal::is_whole)
-                }
-                // The two ends of a broken network link must not remove each other.
-                None if self.peers.values().any(|it| it.is_up() && it.reaches(node)) => {
-                    me < node && peer.away_ms(now) >= stalled_ms
-                }
-                None => {
-                    self.detector.health(node) != Some(Health::Alive)
-                        && peer.away_ms(now) >= timeout_ms
-                }
-            };
-            if is_due {
-                tracing::warn!(
-                    "Removed node {node:08x} early, because maxmemory is nearly reached, and {} \
-                     bytes of deleted and expired data wait for it",
-                    self.absence.garbage.bytes()
-                );
-                self.remove_member(node, MemberState::Removed, "is removed");
-                self.absence.visits.note_removed(node);
-            }
-        }
     }
 
     pub(super) fn garbage_status(&self) -> GarbageStatus {

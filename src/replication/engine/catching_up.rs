@@ -31,16 +31,6 @@ pub(super) fn has_data(peer: &PeerState) -> bool {
 }
 
 impl ReplicationEngine {
-    /// Whether this node has finished the anti-entropy rounds with its group that it needs after a
-    /// rejoin. A round with a peer that is loading, too, is enough only if no other is left.
-    pub(super) fn has_fetched(&self) -> bool {
-        let is_compared = |peer: &PeerState| peer.sync.compared_ms().is_some();
-        let mut group = self.view.others().filter(|entry| self.view.is_in_my_group(entry.node));
-        (self.group_peers().any(|peer| has_data(peer) && is_compared(peer))
-            || group.all(|entry| self.peers.get(&entry.node).is_some_and(is_compared)))
-            && !self.inspection().awaits_comparison()
-    }
-
     pub(super) fn group_peers(&self) -> impl Iterator<Item = &PeerState> {
         let group = self.other_members().filter(|(node, _)| self.view.is_in_my_group(*node));
         group.map(|(_, peer)| peer)
@@ -48,15 +38,13 @@ impl ReplicationEngine {
 
     /// Whether this node has all that a peer had when they met.
     pub(super) fn has_data_of(&self, peer: &PeerState) -> bool {
-        // The version vectors do not show the keys that have come with a move. A removed node needs
-        // every round, to compare its own writes with.
+        // The version vectors do not show the keys that have come with a move.
         let is_one_round_enough = || {
             self.moves.division().is_none()
-                && self.rejoining.waiting() == 0
                 && self.group_peers().any(|other| has_data(other) && other.sync.is_acquainted())
         };
         peer.is_compared()
-            || peer.was_empty() && self.rejoining.waiting() == 0
+            || peer.was_empty()
             || peer.is_covered_by(self.versions.holds())
                 && (peer.sync.is_acquainted() || is_one_round_enough())
     }
@@ -109,8 +97,8 @@ impl ReplicationEngine {
         } else if let Some(progress_ms) = progress_ms {
             self.gate.note_progress(progress_ms);
         }
-        // A rejoining node has no data, and cannot ask for any while it waits for its own disk.
-        if self.journal.as_ref().is_some_and(|it| it.awaits_rejoin_as(self.settings().incarnation))
+        // A new incarnation cannot ask for data while it waits for its own disk.
+        if self.journal.as_ref().is_some_and(|it| it.awaits_record_of(self.settings().incarnation))
         {
             self.gate.note_progress(now.mono_ms);
         }

@@ -1,11 +1,11 @@
 //! Carries out CLUSTER RESET, changes of the configuration, and DUMP.
 
-use super::identity::Cause;
 use super::{Departure, ReplicationEngine};
 use crate::caller::Now;
 use crate::peers::PeerState;
+use crate::quorum::Quorum;
 use crate::settings::ReplicationSettings;
-use crate::wire::{KnownBatchLog, Payload, PayloadOrigin, VersionVector, vector};
+use crate::wire::{Payload, PayloadOrigin, VersionVector, vector};
 use headcount_base::NodeId;
 use headcount_crdt::Key;
 use headcount_store::Keyspace;
@@ -29,10 +29,9 @@ impl ReplicationEngine {
             true => NodeId::new(self.rng.random_range(1..=u32::MAX)),
             false => self.settings().node,
         };
-        // Treating the batches up to `since` as delivered keeps only what clients wrote after the
-        // command.
-        let known = [KnownBatchLog { epoch: self.me().epoch, held: since, upto: since }];
-        self.start_from_scratch(keyspace, node, &known, Cause::Reset, now.wall_ms.get(), now);
+        self.abandon_tenure(keyspace);
+        self.roles.quorum = Quorum::default();
+        self.start_from_scratch(keyspace, node, now.wall_ms.get(), now);
         self.peers.remove_addresses();
     }
 

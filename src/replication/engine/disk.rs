@@ -1,16 +1,18 @@
 //! What a node may do only once its records are durable (R7), and how it starts from them.
 
 use super::ReplicationEngine;
+use crate::admission::Provenance;
 use crate::caller::Now;
 use crate::identity::ReplicaIdentity;
 use crate::journal::{CannotResume, Journal, ReplicaState, Unfetched, first_stamp};
-use crate::rejoin::Rejoining;
 use crate::service::LocalData;
 use crate::settings::ReplicationSettings;
 use crate::versions::Versions;
 use crate::wire::Packet;
+use crate::wire::batch::{AnswerKind, DbKey, Deltas, StatesHead};
 use crate::wire::message::TrailingField;
 use headcount_base::{NodeId, is_planted};
+use headcount_crdt::Key;
 use headcount_store::Keyspace;
 use rand::RngExt;
 
@@ -83,33 +85,29 @@ impl ReplicationEngine {
         let mut engine =
             ReplicationEngine { empty_start: None, ..ReplicationEngine::new(settings, seed, now) };
         engine.admit_all(&replica_state.view, now);
-        engine.view.merge_departures(&replica_state.departures);
+        let departures = &replica_state.departures;
+        engine.view.merge_departures(&departures.electorate, &departures.displaced_minutes);
         engine.restore_voters(replica_state.voters, now);
         engine.folding.restored_ms = replica_state.restored_ms;
         engine.peers.restore_version(replica_state.common_version);
         engine.view.merge_slot_map(&replica_state.slot_map);
         engine.restart_move_step();
-        engine.versions = Versions::restored(
-            replica_state.holds,
-            replica_state.may,
-            replica_state.inbound,
-            replica_state.ends,
-        );
+        engine.versions =
+            Versions::restored(replica_state.holds, replica_state.may, replica_state.inbound);
         engine.recent_merges.note_unlisted(engine.versions.may());
         engine.view.restore_quorum(replica_state.quorum);
-        engine.view.restore_in_sync_replicas(replica_state.in_sync_replicas);
-        engine.rejoining = Rejoining::restored(
-            replica_state.unreplicated,
-            replica_state.replayed,
-            replica_state.node,
-            engine.versions.holds(),
-        );
+        engine.admission.provenance = match replica_state.provenance {
+            it if it.is_unknown() => {
+                Provenance::presumed(replica_state.incarnation, &replica_state.view)
+            }
+            stored => stored,
+        };
         engine.collector.record().learn(&replica_state.collected);
         let (is_stale, has_met) =
             (replica_state.stale_since_ms.is_some(), engine.view.others().next().is_some());
         let Unfetched { is_partial, nodes, since_ms: TrailingField(since_ms) } =
             replica_state.unfetched;
-        let is_whole = !is_stale && !is_partial && engine.rejoining.waiting() == 0;
+        let is_whole = !is_stale && !is_partial;
         for (node, peer) in engine.peers.iter_mut() {
             peer.sync.set_acquainted(is_whole && !nodes.contains(node));
         }
@@ -153,6 +151,7 @@ impl ReplicationEngine {
             (false, Some(_)) => LocalData::Lacking,
             (false, None) => LocalData::Kept,
         };
+        let unlogged = replica_state.stored_writes.iter().filter_map(|it| it.unlogged()).collect();
         let restored = ReplicationEngine::restored(settings, replica_state, self.rng.random(), now);
         let before = std::mem::replace(self, restored);
         (self.progress, self.gate, self.journal) = (before.progress, before.gate, before.journal);
@@ -179,9 +178,8 @@ impl ReplicationEngine {
         } else if self.identity.is_asking() {
             self.gate.hold();
         }
-        let stamp =
-            first_stamp(reserved, now.wall_ms).max(self.identity.epochs().latest_confirmed());
-        keyspace.observe(stamp);
+        keyspace.observe(first_stamp(reserved, now.wall_ms));
+        self.merge_stored_writes(keyspace, unlogged, now);
         // The first write may come before the first drain.
         self.note_unshared(keyspace);
         if let Some(journal) = &mut self.journal {
@@ -189,5 +187,19 @@ impl ReplicationEngine {
             journal.continue_count(self.identity.record_groups_at_start());
         }
         Ok(())
+    }
+
+    /// Merges and logs the writes that an earlier release has stored beside the keys.
+    fn merge_stored_writes(&mut self, keyspace: &Keyspace, writes: Vec<(DbKey, Key)>, now: Now) {
+        for ((db, name), state) in writes.into_iter().filter(|it| keyspace.has_database(it.0.0)) {
+            keyspace.observe(state.max_stamp());
+            keyspace.merge_delta(db, &name, &state, now.wall_ms.get());
+            let mut states = Deltas::new(state.max_stamp());
+            states.push(db, &name, &state);
+            let head =
+                StatesHead { round: 0, of: AnswerKind::WHOLE, may: Default::default(), states: 1 };
+            let payload = states.finish(&head);
+            self.journal.iter_mut().for_each(|journal| journal.states(&payload));
+        }
     }
 }

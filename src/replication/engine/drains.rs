@@ -132,7 +132,7 @@ impl ReplicationEngine {
     /// Publishes how much memory only waits for the disk or for peers.
     pub(super) fn report_buffers(&self) {
         let buffer_bytes = self.outbound.buffer_bytes() + self.durability().journal_bytes();
-        let window_bytes = self.outbound.batch_log().bytes() + self.rejoining.replayed_bytes();
+        let window_bytes = self.outbound.batch_log().bytes();
         self.progress.set_buffer_bytes(buffer_bytes);
         self.progress.set_window_bytes(window_bytes);
     }

@@ -4,7 +4,6 @@
 use super::ReplicationEngine;
 use crate::absence::SideReports;
 use crate::caller::Now;
-use crate::garbage::Confirmations;
 use crate::outbound::BatchContext;
 use crate::peers::PeerState;
 use crate::versions::VersionReports;
@@ -92,9 +91,7 @@ impl ReplicationEngine {
     /// Drops some of the garbage that all members have confirmed, or all on this node's side.
     pub(super) fn collect(&mut self, keyspace: &Keyspace, now: Now) {
         let has_fence = self.absence.has_fence();
-        if !(has_fence || self.moves.allows_collection(&self.move_facts()))
-            || self.rejoining.waiting() > 0
-        {
+        if !(has_fence || self.moves.allows_collection(&self.move_facts())) {
             return self.collector.pause();
         }
         if has_fence || self.view.others().next().is_none() && self.collector.has_garbage() {
@@ -121,25 +118,6 @@ impl ReplicationEngine {
         if let Some(journal) = journal {
             steps.iter().for_each(|step| journal.collected(step, now.wall_ms));
         }
-    }
-
-    /// Deletes this node's archive of tombstones once it has rejoined, and those of removed nodes
-    /// if clients need the memory.
-    pub(super) fn delete_archives(&self, keyspace: &Keyspace, now: Now) {
-        if self.rejoining.unreplicated().is_empty() {
-            keyspace.archives().delete(self.settings().node.get(), now.wall_ms.get());
-        }
-        if keyspace.memory.get().is_none_or(|memory| memory.free_bytes() > 0) {
-            return;
-        }
-        for node in self.reports().partly_delivered() {
-            if keyspace.archives().delete(node.get(), now.wall_ms.get()) {
-                tracing::warn!(
-                    "Dropped the tombstones that were kept for the removed node {node:08x}, \
-                     because memory is full. If it returns, deleted writes of it may come back. To \
-                     rule that out, start it with an empty `dir`, which loses what only it has"
-                );
-            }
-        }
+        self.review_confirmed();
     }
 }

@@ -2,7 +2,7 @@
 //! anti-entropy rounds.
 
 use super::ticks::HOUSEKEEPING_MS;
-use super::{Departure, REPLACED_AFTER_MS, ReplicationEngine};
+use super::{REPLACED_AFTER_MS, ReplicationEngine};
 use crate::absence;
 use crate::caller::Now;
 use crate::outbound::WindowLimits;
@@ -13,6 +13,9 @@ use headcount_base::NodeId;
 use headcount_store::Keyspace;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
+
+/// The time after which a member is removed whose vote a new node has taken over.
+const DISPLACED_AFTER_MS: u64 = 7 * 24 * 3_600_000;
 
 impl ReplicationEngine {
     pub(super) fn run_housekeeping(&mut self, keyspace: &Keyspace, now: Now) {
@@ -29,9 +32,6 @@ impl ReplicationEngine {
         let ReplicationEngine { identity, versions, view, peers, .. } = self;
         let reports = VersionReports { identity, versions, view, peers };
         self.recent_merges.discard_confirmed(|within| reports.all_hold(within));
-        self.rejoining.drop_replayed(reports);
-        self.merge_undelivered(keyspace, now);
-        self.delete_archives(keyspace, now);
         self.remove_missing(now);
         self.review_absence(keyspace, now);
         if self.peers.give_up_stalled_rounds(self.ticks.woke_ms(), now) {
@@ -75,9 +75,6 @@ impl ReplicationEngine {
             self.peers.compare_with_all_after(now);
         }
         for (batch_log, upto) in closed {
-            if !self.view.is_member(batch_log.node_id()) {
-                self.versions.note_end_of(batch_log);
-            }
             self.versions.close_gap(batch_log, upto);
         }
     }
@@ -98,31 +95,16 @@ impl ReplicationEngine {
             let held = reports.certain().get(&batch_log).copied().unwrap_or(0);
             let has_all = reports.has_all_of(batch_log);
             let all_have = reports.all_hold(&VersionVector::from([(batch_log, held)]));
-            self.identity.review_epoch(batch_log.epoch, held, has_all, all_have);
+            self.identity.review_epoch(batch_log.epoch, has_all, all_have);
         }
     }
 
     /// Drops the batches that all members have, and the oldest ones beyond the window.
     pub(super) fn trim_batch_log(&mut self, keyspace: &Keyspace, now: Now) {
         let me = self.me();
-        let mut possible_ends = Vec::new();
-        for entry in self.view.others() {
-            match self.peers.get(&entry.node) {
-                Some(peer) => possible_ends.extend(peer.possible_ends(me)),
-                None => possible_ends.push(0..=0),
-            }
-        }
-        if possible_ends.is_empty() && self.identity.has_greeted() {
-            // A node may have admitted this one and lost the connection before it could reply. If
-            // it removes this node later, none of this node's writes count as delivered.
-            possible_ends.push(0..=0);
-        }
-        // After CLUSTER RESET, this node keeps what clients have written since the command.
-        if let Some(Departure::Reset { since, .. }) = self.departure {
-            possible_ends.push(since..=since);
-        }
-        let held = |node| self.peers.get(&node).map_or(0, |peer| peer.holds(me));
-        let all_hold = self.view.others().map(|entry| held(entry.node)).min().unwrap_or(0);
+        let needs_after = |node| self.peers.get(&node).map_or(0, |peer| peer.needs_after(me));
+        let all_have = self.view.others().map(|entry| needs_after(entry.node)).min();
+        let all_have = all_have.unwrap_or(self.outbound.batch_log().last());
         let (settings, memory) = (self.identity.settings(), keyspace.memory.get());
         let unsent = self.peers.iter().filter_map(|(node, peer)| {
             peer.next_batch(self.outbound.batch_log(), self.view.is_in_my_group(*node))
@@ -132,10 +114,8 @@ impl ReplicationEngine {
             first_unsent: unsent.min(),
             unsent_from_ms: (now.mono_ms + 1).saturating_sub(settings.unsent_kept_ms),
             useless_upto: self.useless_upto(),
-            thinned_from_bytes: absence::budget_bytes(settings, memory) / 8,
-            notes: settings.notes_max,
         };
-        self.outbound.trim(&possible_ends, all_hold, limits);
+        self.outbound.trim(all_have, limits);
         self.report_buffers();
     }
 
@@ -145,24 +125,24 @@ impl ReplicationEngine {
         let (me, batch_log) = (self.me(), self.outbound.batch_log());
         let of = |node: NodeId| {
             let Some(peer) = self.peers.get(&node) else { return 0 };
-            let [held, sent] = peer.possible_ends(me);
-            let has_missed = *sent.end().max(held.end()) < batch_log.last_overflowed();
+            let has_missed = peer.reach(me) < batch_log.last_overflowed();
             match self.is_fenced_off(node) || has_missed && !peer.is_connected() {
                 true => batch_log.last(),
-                false => *held.start().min(sent.start()),
+                false => peer.needs_after(me),
             }
         };
         self.view.others().map(|entry| of(entry.node)).min().unwrap_or(0)
     }
 
     /// Lets new members take over the votes of absent ones.
-    pub(super) fn review_voters(&mut self) {
+    pub(super) fn review_voters(&mut self, now: Now) {
+        self.view.count_displaced_time(now.mono_ms);
         let report_of = |node| self.peers.get(&node).filter(|it| it.is_up())?.departure_report();
         self.view.review_voters(|node| Some(&report_of(node)?.departures.electorate));
     }
 
-    /// Removes members that have been away for longer than `node-forget-after`, and those at whose
-    /// address another node runs.
+    /// Removes absent members that other nodes have replaced, at their address or as voters, and
+    /// those that have been away for longer than `node-forget-after`.
     fn remove_missing(&mut self, now: Now) {
         let up = self.peers.iter().filter(|(_, peer)| peer.is_up()).map(|(node, _)| *node);
         let here: BTreeSet<NodeId> = up.chain([self.settings().node]).collect();
@@ -176,6 +156,13 @@ impl ReplicationEngine {
                 tracing::warn!(
                     "Removed node {node:08x}, which is down: another node runs at its address {}",
                     peer.address()
+                );
+                self.remove_member(node, MemberState::Removed, "is removed");
+            } else if self.view.displaced_ms(node) >= DISPLACED_AFTER_MS
+                && away_ms > REPLACED_AFTER_MS
+            {
+                tracing::warn!(
+                    "Removed node {node:08x}, which is down: a new node has taken its place"
                 );
                 self.remove_member(node, MemberState::Removed, "is removed");
             } else if away_ms > self.settings().forget_after_ms {

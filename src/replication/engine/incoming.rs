@@ -7,14 +7,13 @@ use crate::anti_entropy::SecondRound;
 use crate::caller::{Affected, ConnectionId, InputFault, Now};
 use crate::merging::MergedFrame;
 use crate::peers::PeerState;
-use crate::versions::VersionReports;
 use crate::wire::batch::{AnswerKind, BatchHead, EncodedStates, ReceivedState};
 use crate::wire::message::{
     Ack, ControlMessage, EmptyBatches, KIND_BATCH, KIND_CONTROL, KIND_EMPTY_BATCHES, KIND_STATES,
     VersionReport,
 };
 use crate::wire::{
-    Marks, MemberState, OF_ANSWER, Packet, PeerFrame, ProtocolVersion, ViewEntry, batch, vector,
+    Marks, MemberState, OF_ANSWER, Packet, PeerFrame, ProtocolVersion, ViewEntry, batch,
 };
 use headcount_base::{NodeId, Replica, Stamp};
 use headcount_store::{Keyspace, TOKENS};
@@ -291,7 +290,7 @@ impl ReplicationEngine {
         }
         self.peers.states_merged(node, &head, now);
         if !self.merger.is_blocking {
-            self.review_round(keyspace, node, now);
+            self.review_round(node, now);
         }
         Ok(())
     }
@@ -412,34 +411,15 @@ impl ReplicationEngine {
             return self.peers.refuse_as_too_old(node);
         }
         self.note_visit(node, now);
-        let Some(peer) = self.peers.get_mut(&node) else { return };
-        let met = std::mem::take(&mut peer.met);
-        let is_first = !std::mem::replace(&mut peer.has_sent_view, true);
-        // The peer admitted this node on a greeting that was sent before this node met the removed
-        // incarnation.
-        if is_first && self.view.has_met_removed(entries) && self.ask_to_be_removed(now) {
-            tracing::warn!(
-                "This node has met one that the cluster has removed, and may have deleted data of \
-                 it. This node now fetches the others' data"
-            );
-            return;
-        }
-        self.view.inherit(&met, entries);
         self.admit_all(entries, now);
     }
 
     fn receive_report(&mut self, node: NodeId, mut report: VersionReport, now: Now) {
         let Some(peer) = self.peers.get_mut(&node) else { return };
-        peer.complete(&mut report, [self.versions.holds(), self.versions.ends()]);
-        self.view.merge_departures(&report.departures.departures);
-        // Every member keeps a copy of these positions, because the peer may lose them in a crash.
-        for (batch_log, held) in vector::beyond(&report.ends, self.versions.ends()).iter() {
-            if !self.view.is_member(batch_log.node_id())
-                && self.view.are_in_one_group(node, batch_log.node_id())
-            {
-                self.versions.learn_end(*batch_log, *held);
-            }
-        }
+        let is_first = !peer.has_reported_on_connection();
+        peer.complete(&mut report, self.versions.holds());
+        let electorate = &report.departures.departures.electorate;
+        self.view.merge_departures(electorate, &report.displaced_minutes.0);
         self.note_ended_fences(node, &report);
         let (me, collected) = (self.me(), report.collected.clone());
         let has_all = self.versions.has_all_from(node, &report.holds);
@@ -463,11 +443,12 @@ impl ReplicationEngine {
                 self.collector.record().learn(&collected);
             }
         }
+        if is_first {
+            self.hang_up_if_old(node);
+        }
         if !self.view.is_quorum() && self.reports().agreed() {
             self.view.note_agreed();
         }
-        let ReplicationEngine { identity, versions, view, peers, .. } = self;
-        self.rejoining.drop_held(VersionReports { identity, versions, view, peers });
         self.report_progress_of(node);
     }
 }

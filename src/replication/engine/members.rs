@@ -1,10 +1,10 @@
 //! Admits and removes members, and closes the connections of those that are silent.
 
-use super::{REPLACED_AFTER_MS, ReplicationEngine};
+use super::ReplicationEngine;
 use crate::caller::Now;
 use crate::peers::{PeerState, QueuedKind, SilenceLimits};
 use crate::wire::message::ControlMessage;
-use crate::wire::{Greeting, MemberState, Packet, ViewEntry};
+use crate::wire::{MemberState, Packet, ViewEntry};
 use headcount_base::NodeId;
 
 /// Minimum time of silence, several heartbeats long, after which a connection is closed. If a third
@@ -77,36 +77,14 @@ impl ReplicationEngine {
         }
         self.ticks.wake_soon();
         self.check_side(now);
-        if before.as_ref().is_some_and(ViewEntry::is_member) {
-            self.note_removal(node);
-        }
+
         let Some(after) = self.view.get(node) else { return false };
         self.peers.follow(before.as_ref(), after, self.outbound.batch_log().sent(), now);
-        if after.removed > before.map_or(0, |before| before.removed) {
+        // A former member may have more of this node's open epochs, and will not be asked.
+        if !after.is_member() || after.removed > before.map_or(0, |before| before.removed) {
             self.identity.abandon_open_epochs();
         }
-        match after.is_member() {
-            true => self.versions.discard_ends(node),
-            false => self.end_batch_logs(node),
-        }
         true
-    }
-
-    /// Removes a member that is down if an earlier incarnation of it runs at its address, from an
-    /// old copy of its directory. That copy may be unable to rejoin while the cluster waits for the
-    /// member.
-    pub(super) fn remove_if_set_back(&mut self, copy: &Greeting, now: Now) {
-        let Greeting { node, incarnation, address, .. } = copy;
-        let is_later =
-            |known: &ViewEntry| known.incarnation > *incarnation && known.address == *address;
-        if self.view.get(*node).is_some_and(is_later)
-            && self.peers.get(node).is_some_and(|peer| peer.away_ms(now) > REPLACED_AFTER_MS)
-            && self.remove_member(*node, MemberState::Removed, "is removed")
-        {
-            tracing::warn!(
-                "Removed node {node:08x}, which is down: an old copy of it runs at its address {address}"
-            );
-        }
     }
 
     /// Ends the membership of a node that has left or is being removed. Returns false if it was not
@@ -114,20 +92,12 @@ impl ReplicationEngine {
     pub(super) fn remove_member(&mut self, node: NodeId, state: MemberState, why: &str) -> bool {
         let is_removed = self.view.set_state(node, state);
         if is_removed {
-            self.note_removal(node);
-            self.end_batch_logs(node);
+            self.identity.abandon_open_epochs();
             self.peers.remove(node, why);
             self.ticks.wake_soon();
             self.send_view();
         }
         is_removed
-    }
-
-    /// Ends the batch logs of a former member. Also abandons this node's open epochs, because the
-    /// former member may have more of them and will not be asked.
-    fn end_batch_logs(&mut self, node: NodeId) {
-        self.identity.abandon_open_epochs();
-        self.versions.note_ends_of(node);
     }
 
     fn send_view(&mut self) {

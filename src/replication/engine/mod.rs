@@ -22,6 +22,7 @@
 //! without peers, the disk thread also ticks the engine.
 
 mod absence;
+mod admission;
 mod atomic_writes;
 mod catching_up;
 mod commands;
@@ -62,6 +63,7 @@ pub use leaving::{LeaveRefusal, LeaveWait};
 pub use roles::Roles;
 
 use super::absence::{Absence, Side};
+use super::admission::{Admission, Provenance};
 use super::anti_entropy::{DeferredRoots, RecentMerges, SecondRound};
 use super::caller::Now;
 use super::folding::Folding;
@@ -75,7 +77,6 @@ use super::outbound::Outbound;
 use super::peers::PeerTable;
 use super::progress::DrainProgress;
 use super::recorder::EventRecorder;
-use super::rejoin::Rejoining;
 use super::service::{Gate, ServiceNotices, Stalls};
 use super::settings::ReplicationSettings;
 use super::synced::Synced;
@@ -103,7 +104,7 @@ pub struct ReplicationEngine {
     started_ms: MonoMs,
     /// Which writes peers and disk have confirmed. Other threads read it without the engine's lock.
     progress: Arc<DrainProgress>,
-    /// Set when this node is leaving the cluster. It then dials no other node and does not rejoin.
+    /// Set when this node is leaving the cluster. It then dials no other node.
     departure: Option<Departure>,
     identity: ReplicaIdentity,
     view: MembershipView,
@@ -123,15 +124,13 @@ pub struct ReplicationEngine {
     folding: Folding,
     /// When this node's group started without any data; `None` if the group may have earlier data.
     empty_start: Option<EmptyStart>,
-    rejoining: Rejoining,
+    admission: Admission,
     /// Records for the disk; `None` on a node that keeps nothing on disk.
     journal: Option<Journal>,
     moves: Moves,
     /// Decides whether clients are served.
     gate: Gate,
     staleness: Staleness,
-    /// Whether collected tombstones wait to be archived for a removed node.
-    is_archiving: bool,
     /// Whether a payload of DUMP says that the next batch has all writes of the running script.
     is_next_batch_named: bool,
     /// When the last step of FLUSHDB or FLUSHALL was taken.
@@ -148,12 +147,17 @@ pub struct ReplicationEngine {
 #[derive(Clone, Copy, Debug)]
 enum Departure {
     Shutdown,
-    /// CLUSTER RESET takes effect at `due_ms` (monotonic). Only what is written after batch `since`
-    /// survives it. With `hard` the node also gets a new id.
+    /// CLUSTER RESET takes effect at `due_ms` (monotonic). The peers have to get the batches up to
+    /// `since` first. With `hard` the node also gets a new id.
     Reset {
         due_ms: MonoMs,
         hard: bool,
         since: u64,
+    },
+    /// The node starts empty, in the incarnation `next` or later, once its files are set aside.
+    GivingUp {
+        next: u64,
+        awaits_files: bool,
     },
 }
 
@@ -174,6 +178,7 @@ impl ReplicationEngine {
             departure: None,
             view: MembershipView::new(identity.entry(), &identity.settings().group),
             detector: FailureDetector::new(identity.settings(), detector_seed),
+            admission: Admission::new(Provenance::new(identity.settings().incarnation)),
             identity,
             peers,
             outbound: Outbound::default(),
@@ -188,12 +193,11 @@ impl ReplicationEngine {
             absence: Absence::default(),
             folding: Folding::default(),
             empty_start: Some(EmptyStart { at_ms: now.wall_ms, finding: Finding::Pending }),
-            rejoining: Rejoining::default(),
+
             journal: None,
             moves: Moves::default(),
             gate: Gate::closed(now),
             staleness: Staleness::default(),
-            is_archiving: false,
             is_next_batch_named: false,
             deleted_ms: MonoMs::ZERO,
             notices: ServiceNotices::default(),
@@ -238,6 +242,7 @@ impl ReplicationEngine {
         self.peers.limit_stamps(keyspace, slack_ms + until_ms, now);
         keyspace.set_stamps_deadlines(self.view.others().next().is_some());
         self.review_tokens(keyspace, now);
+        self.review_admission(keyspace, now);
         self.reset_if_due(keyspace, now);
         self.settle_epoch(keyspace, now);
         self.record_repeats(keyspace, now);
@@ -269,8 +274,7 @@ impl ReplicationEngine {
         }
         self.build_fence(keyspace, now);
         self.advance_folding(keyspace, now);
-        self.review_voters();
-        self.is_archiving = keyspace.archives().write(now.wall_ms.get());
+        self.review_voters(now);
         self.begin_round(now);
         self.review_gate(now);
         self.advance_moves(keyspace, now);
@@ -326,7 +330,6 @@ impl ReplicationEngine {
             || self.roles.quorum.is_busy()
             || self.has_rounds()
             || self.has_synced_calls()
-            || self.is_archiving
             || self.folding.is_busy()
             || self.collector.is_closing()
             || self.collector.is_collecting()

@@ -5,7 +5,6 @@ use crate::caller::Now;
 use crate::groups::{MoveEffect, MoveFacts, SlotMap};
 use crate::journal::Journal;
 use crate::peers::{PeerState, QueuedKind};
-use crate::rejoin::Rejoining;
 use crate::settings::ReplicationSettings;
 use crate::versions::VersionReports;
 use crate::wire::message::MoveProgress;
@@ -33,11 +32,9 @@ impl ReplicationEngine {
     }
 
     pub(super) fn move_facts(&self) -> impl MoveFacts {
-        let (journal, rejoining) = (self.journal.as_ref(), &self.rejoining);
         EngineFacts {
             reports: self.reports(),
-            journal,
-            rejoining,
+            journal: self.journal.as_ref(),
             is_hand_over_stored: self.is_hand_over_stored(),
         }
     }
@@ -49,12 +46,9 @@ impl ReplicationEngine {
     /// Advances the move protocol, and carries out its effects.
     pub(super) fn advance_moves(&mut self, keyspace: &Keyspace, now: Now) {
         let (needs_quorum, is_hand_over_stored) = (self.needs_quorum(), self.is_hand_over_stored());
-        let ReplicationEngine {
-            identity, versions, view, peers, journal, rejoining, moves, ..
-        } = self;
+        let ReplicationEngine { identity, versions, view, peers, journal, moves, .. } = self;
         let reports = VersionReports { identity, versions, view, peers };
-        let facts =
-            EngineFacts { reports, journal: journal.as_ref(), rejoining, is_hand_over_stored };
+        let facts = EngineFacts { reports, journal: journal.as_ref(), is_hand_over_stored };
         let mut effects = moves.advance(&facts, keyspace, now);
         effects.extend(moves.advance_one_way(needs_quorum, &facts, now));
         for effect in effects {
@@ -84,7 +78,6 @@ impl ReplicationEngine {
                     self.collector.withdraw_stable();
                     self.journal.iter_mut().for_each(Journal::withdraw_stable);
                 }
-                MoveEffect::RecordInSyncReplicas => self.view.note_exchanged(),
                 MoveEffect::ChangeSlotMap(next) => self.learn_slot_map(keyspace, &next),
                 MoveEffect::DropSlots(slots, cursor) => self.drop_some(keyspace, &slots, cursor),
             }
@@ -105,19 +98,12 @@ impl ReplicationEngine {
         self.sync_log();
         self.peers.report_to_all();
     }
-
-    /// Drops the keys in these slots at once, without tombstones, and records that in the journal.
-    pub(super) fn drop_slots(&mut self, keyspace: &Keyspace, slots: &SlotSet) {
-        self.journal.iter_mut().for_each(|journal| journal.dropped_slots(slots));
-        keyspace.slot_dropper().drop_slots(slots);
-    }
 }
 
 /// The parts of the engine that the move protocol reads.
 struct EngineFacts<'a> {
     reports: VersionReports<'a>,
     journal: Option<&'a Journal>,
-    rejoining: &'a Rejoining,
     is_hand_over_stored: bool,
 }
 
@@ -185,10 +171,6 @@ impl MoveFacts for EngineFacts<'_> {
 
     fn have_reached(&self, progress: MoveProgress) -> bool {
         self.reports.have_moved(progress)
-    }
-
-    fn has_undelivered_writes(&self) -> bool {
-        self.rejoining.waiting() > 0
     }
 
     fn next_record_group(&self) -> u64 {

@@ -339,14 +339,6 @@ impl ReplicationEngine {
             tracing::info!("This node is the primary of its group");
             self.roles.quorum.voters.lacks_writes = false;
         }
-        let (served, prefixes) =
-            (&mut self.roles.quorum.voters.served, &*self.roles.settings.prefixes);
-        if tenure.confirmed() >= self.roles.quorum.configured_drain.max(1)
-            && self.roles.settings.needs_quorum
-            && served != prefixes
-        {
-            *served = prefixes.to_vec();
-        }
         role.confirmations.confirm(tenure.confirmed());
         let clients = tenure.clients_for_probe(self.identity.settings().tick_ms, now.mono_ms);
         role.confirmations.wake_at_count(if tenure.is_handed_over() { 1 } else { clients });

@@ -23,8 +23,6 @@ pub(super) struct Reported {
     /// The report at the last housekeeping, without its times, which change every second.
     regular: Option<VersionReport>,
     is_at_rest: bool,
-    /// The lower bounds, upper bounds and ends of the batch logs that have ended.
-    ended: [VersionVector; 3],
 }
 
 /// The facts of a version report that peers act on at once. A change of them is reported without
@@ -126,7 +124,6 @@ impl ReplicationEngine {
         let has_changed = self.reported.regular != report;
         self.reported.regular = report;
         self.peers.report_regularly(has_changed, |node| self.view.is_in_my_group(node), now);
-        self.report_ended();
     }
 
     /// Schedules version reports because this node may have more for certain.
@@ -135,30 +132,6 @@ impl ReplicationEngine {
         self.peers.report_certain(certain, self.moves.is_in_step(), |node| {
             self.view.is_in_my_group(node)
         });
-        self.report_ended();
-    }
-
-    /// Tells all groups at once what this node has of batch logs that have ended. Any node may have
-    /// to tell a removed one which of its writes were delivered (R8).
-    fn report_ended(&mut self) {
-        if self.moves.division().is_none() {
-            return;
-        }
-        let reports = self.reports();
-        // A history may also have the batch logs of members that are down.
-        let ended = |vector: &VersionVector| {
-            let mut recent = vector.clone();
-            let mut ended = recent.take_history();
-            recent.retain(|batch_log, _| reports.has_ended(*batch_log));
-            vector::join(&mut ended, &recent);
-            ended
-        };
-        let ends = self.versions.ends().clone();
-        let ended = [ended(reports.certain()), ended(self.versions.may()), ends];
-        if self.reported.ended != ended {
-            self.reported.ended = ended;
-            self.peers.report_to_all();
-        }
     }
 
     /// Whether this node would learn nothing from a repetition of its peers' reports.
@@ -184,20 +157,17 @@ impl ReplicationEngine {
             view: self.view.hash(),
             may: vector::beyond(self.versions.may(), &holds),
             holds,
-            ends: self.versions.ends().clone(),
+            ends: VersionVector::new(),
             stable: stable.clone(),
             swept_ms,
             collected: self.collector.record().all(),
             kept: self.journal.as_ref().map_or(0, |journal| journal.counted().1),
             met: self.peers.met(),
-            parted: self.peers.parted(self.view.others()),
+            parted: Vec::new(),
             move_progress: self.moves.progress(&self.move_facts()),
             empty_start: self.empty_start,
             is_at_rest: self.reported.is_at_rest,
-            passed_ms: match self.rejoining.waiting() {
-                0 => self.collector.passed_ms(),
-                _ => UnixMs::ZERO,
-            },
+            passed_ms: self.collector.passed_ms(),
             is_searching: self.is_searching(),
             is_copying: self.moves.is_copying(&self.move_facts()),
             side: self.absence.side.as_ref().map(Side::report).map(Box::new),
@@ -205,6 +175,7 @@ impl ReplicationEngine {
             departures: Box::new(self.departure_report()),
             omitted: Default::default(),
             retried_writers: TrailingField(self.folding.retried_writers.clone()),
+            displaced_minutes: TrailingField(self.view.departures.displaced_minutes.clone()),
         }
     }
 
@@ -225,10 +196,7 @@ impl ReplicationEngine {
 
     fn confirmed_by(&self, node: NodeId, peer: &PeerState) -> Confirmed {
         let (me, batch_log) = (self.me(), self.outbound.batch_log());
-        let drain_of = |seq: u64| match self.rejoining.is_delivered_by(me, seq) {
-            true => batch_log.drain_of(seq),
-            false => 0,
-        };
+        let drain_of = |seq: u64| batch_log.drain_of(seq);
         // A peer that has sent no version report yet has confirmed nothing.
         let (has, keeps) = match peer.version_report() {
             Some(_) => (drain_of(self.lacks_none_upto(node, peer)), drain_of(peer.holds(me))),

@@ -7,7 +7,7 @@ use crate::folding::Phase;
 use crate::garbage::Confirmations;
 use crate::peers::PeerState;
 use crate::wire::{DepartureReport, VersionVector};
-use headcount_base::{MonoMs, NodeId, Replica, is_planted};
+use headcount_base::{MonoMs, Replica, is_planted};
 use headcount_crdt::RetiredWriters;
 use headcount_store::Keyspace;
 use rand::RngExt;
@@ -40,20 +40,6 @@ impl ReplicationEngine {
         }
     }
 
-    /// Records what a member may bring if it has just been removed, and returns one day.
-    pub(super) fn note_removal(&mut self, node: NodeId) {
-        let mut epochs = Vec::new();
-        if let Some(current) = self.peers.get(&node).and_then(PeerState::replica)
-            && let Some(report) = self.reports().of(node)
-        {
-            let lacked = report.holds.exceeding(self.versions.holds()).map(|(it, _)| it);
-            epochs.extend(
-                lacked.chain([current]).filter(|it| it.node_id() == node).map(|it| it.epoch),
-            );
-        }
-        self.view.note_removal(node, epochs);
-    }
-
     /// Whether a fresh epoch at the next crash costs less than keeping an earlier one for it.
     pub(super) fn retires_epochs(&self, now: Now) -> bool {
         now.mono_ms > self.started_ms + CRASH_LOOP_MS && self.folds()
@@ -83,9 +69,8 @@ impl ReplicationEngine {
             return;
         }
         let (current, view) = (self.current_writers(), self.view.hash());
-        let removals = &self.view.departures.removals;
         let retried = self.retried_writers(&current);
-        let facts = (view, &current, &retried, removals, self.versions.may().history_digest());
+        let facts = (view, &current, &retried, self.versions.may().history_digest());
         if self.folding.is_due(xxh3_64(&postcard::to_stdvec(&facts).unwrap_or_default()), now) {
             self.versions.discard_inbound_besides(&current);
             // A backup may have brought writers of another cluster, which may still be running.
@@ -94,9 +79,8 @@ impl ReplicationEngine {
                     && !retried.contains(it)
                     && self.view.get(it.node_id()).is_some()
             };
-            let all = || self.versions.may().keys().copied();
-            let spared = all().filter(|it| removals.iter().any(|removal| removal.may_bring(*it)));
-            let writers = RetiredWriters::new(all().filter(is_retired), spared.collect());
+            let writers =
+                RetiredWriters::new(self.versions.may().keys().copied().filter(is_retired));
             let id = self.rng.random();
             self.folding.begin(writers, id, view, self.leads_folds());
         }
@@ -129,12 +113,11 @@ impl ReplicationEngine {
         all
     }
 
-    /// Whether all members are connected and have exchanged reports, and none is rejoining.
+    /// Whether all members are connected and have exchanged reports.
     fn may_fold(&self) -> bool {
         self.folds()
             && self.gate.is_open()
             && self.departure.is_none()
-            && self.rejoining.unreplicated().is_empty()
             && self.moves.allows_collection(&self.move_facts())
             && self.other_members().all(|(_, peer)| peer.is_up())
             && self.reports().settled()

@@ -4,6 +4,7 @@ use super::ReplicationEngine;
 use super::disk::last_sendable;
 use crate::anti_entropy::{AnswerContext, FoundStates, PreparedAnswer};
 use crate::caller::Now;
+use crate::groups::SlotAssignment;
 use crate::outbound::is_round_cheaper;
 use crate::peers::Source;
 use crate::service::LocalData;
@@ -52,15 +53,14 @@ impl ReplicationEngine {
         } else if let Some(peer) = self.peers.get_mut(&node) {
             peer.answered(answer, keyspace, now);
         }
-        self.review_round(keyspace, node, now);
+        self.review_round(node, now);
     }
 
     /// Ends the round with a peer if it is complete, and does what has waited for the peer's
     /// answer.
-    pub(super) fn review_round(&mut self, keyspace: &Keyspace, node: NodeId, now: Now) {
+    pub(super) fn review_round(&mut self, node: NodeId, now: Now) {
         let held = self.peers.finish_round(node, now);
         held.iter().for_each(|held| self.note_compared(node, held));
-        self.merge_undelivered(keyspace, now);
         self.review_gate(now);
     }
 
@@ -120,10 +120,12 @@ impl ReplicationEngine {
         }
         let (view, slot_map) = (&self.view, self.view.slot_map());
         let (group, is_in_my_group) = (slot_map.group_of(node), view.is_in_my_group(node));
-        let needed = self
-            .moves
-            .division()
-            .map(|_| slot_map.slots(|assignment| assignment.is_kept_by(group)));
+        // Old data may have keys in slots that have moved away, and were deleted there.
+        let is_old = self.admission.lacks_in_other_groups;
+        let is_shared = |it: &SlotAssignment| {
+            it.is_kept_by(group) && (!is_old || it.is_kept_by(&self.identity.settings().group))
+        };
+        let needed = self.moves.division().map(|_| slot_map.slots(is_shared));
         // A group that is getting slots needs their ONCE tokens, even those that it wrote itself.
         let gets_slots = slot_map.is_moving_to(group);
         let withholds =

@@ -2,9 +2,8 @@
 
 use super::ReplicationEngine;
 use crate::journal::Journal;
-use crate::rejoin::RejoinMode;
+use crate::wire::VersionVector;
 use crate::wire::vector::covers;
-use crate::wire::{RemovalNotice, VersionVector};
 use headcount_base::assert_rule;
 
 impl ReplicationEngine {
@@ -27,23 +26,5 @@ impl ReplicationEngine {
             journal.and_then(Journal::logged_holds).is_none_or(|logged| covers(logged, holds)),
             "{holds:?} is reported before it is on disk"
         );
-    }
-
-    /// Asserts R8 once this node has acted on the notice of its removal.
-    pub(super) fn assert_new_identity(&self, notice: &RemovalNotice, mode: RejoinMode) {
-        let (me, incarnation) = (self.me(), self.settings().incarnation);
-        assert_rule!(
-            "R8",
-            incarnation > notice.incarnation.max(notice.latest),
-            "the members know incarnation {incarnation}, or a later one"
-        );
-        if matches!(mode, RejoinMode::FromScratch) {
-            assert_rule!(
-                "R8",
-                notice.batch_logs.iter().all(|known| known.epoch != me.epoch),
-                "{me:?} has written before its removal"
-            );
-            assert_rule!("R8", self.versions.holds().is_empty(), "dropped batches count as held");
-        }
     }
 }

@@ -64,7 +64,7 @@ impl ReplicationEngine {
 
     /// Whether the store has all writes that this node has acknowledged and not lost (S1).
     fn has_own_writes(&self) -> bool {
-        self.gate.is_open() && !self.identity.is_asking() && self.rejoining.waiting() == 0
+        self.gate.is_open() && !self.identity.is_asking()
     }
 
     fn answer_questions(&mut self, keyspace: &Keyspace, now: Now) {

@@ -20,7 +20,7 @@ use crate::caller::Now;
 use crate::wire::VersionVector;
 use crate::wire::message::VersionReport;
 use crate::wire::vector::covers;
-use headcount_base::{MonoMs, Name, NodeId, UnixMs};
+use headcount_base::{MonoMs, Name, UnixMs};
 use headcount_crdt::{Dropped, GcEpoch};
 use headcount_store::{ExpiredKey, Keyspace, OldNames};
 use std::borrow::Cow;
@@ -55,8 +55,6 @@ pub(crate) trait Confirmations {
     /// The Unix time before which this node has all that the other members have written, each by
     /// its own clock. Members that report no such time are left out.
     fn passed_ms(&self) -> UnixMs;
-    /// The removed nodes that cannot be told exactly which of their writes have arrived.
-    fn partly_delivered(&self) -> Vec<NodeId>;
     /// The latest version report of each other member, or `None` if it names another view. The
     /// collector asserts its rules on these.
     fn reports(&self) -> impl Iterator<Item = Option<&VersionReport>>;
@@ -179,13 +177,6 @@ impl Collector {
 
     pub(crate) fn old_names_bytes(&self) -> usize {
         self.old.as_ref().map_or(0, OldNames::heap_bytes)
-    }
-
-    /// Makes every round send the current tombstones, whatever the peer claims to hold. Members
-    /// close the gaps in a removed node's batch logs, and then confirm batches that they never
-    /// received.
-    pub(crate) fn doubt_confirmations(&mut self) {
-        self.gc_epochs.iter_mut().for_each(|closed| closed.marks.is_doubted = true);
     }
 
     /// Begins to watch the GC epochs that wait now.
@@ -352,8 +343,7 @@ impl Collector {
         &'a self,
         holds: &'a VersionVector,
     ) -> impl Iterator<Item = &'a SharedTombstones> {
-        let lacking =
-            self.gc_epochs.iter().filter(|it| it.marks.is_doubted || !covers(holds, &it.may));
+        let lacking = self.gc_epochs.iter().filter(|it| !covers(holds, &it.may));
         lacking.flat_map(ClosedGcEpoch::chunks)
     }
 }
@@ -395,10 +385,6 @@ mod tests {
 
         fn passed_ms(&self) -> UnixMs {
             UnixMs::NEVER
-        }
-
-        fn partly_delivered(&self) -> Vec<NodeId> {
-            Vec::new()
         }
 
         fn reports(&self) -> impl Iterator<Item = Option<&VersionReport>> {

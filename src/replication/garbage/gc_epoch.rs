@@ -7,7 +7,7 @@ use crate::caller::Now;
 use crate::wire::VersionVector;
 use crate::wire::message::VersionReport;
 use crate::wire::vector::{covers, join};
-use headcount_base::{MonoMs, NodeId, assert_rule};
+use headcount_base::{MonoMs, assert_rule};
 use headcount_crdt::{Due, GcEpoch};
 use headcount_store::{
     CHUNK_KEYS, CollectionStep, ConfirmedGarbage, ExpiredKey, Keyspace, ListedKey, OldNames,
@@ -34,8 +34,6 @@ pub(super) enum GcPhase {
 pub(super) struct GarbageMarks {
     /// When the oldest of it was first listed.
     pub(super) since_ms: Option<MonoMs>,
-    /// Whether a peer may lack the tombstones although it holds their batches.
-    pub(super) is_doubted: bool,
     /// Whether an anti-entropy round waits until it is collected.
     pub(super) is_watched: bool,
 }
@@ -43,7 +41,6 @@ pub(super) struct GarbageMarks {
 impl GarbageMarks {
     pub(super) fn join(&mut self, other: GarbageMarks) {
         self.since_ms = self.since_ms.into_iter().chain(other.since_ms).min();
-        self.is_doubted |= other.is_doubted;
         self.is_watched |= other.is_watched;
     }
 }
@@ -150,9 +147,8 @@ impl ClosedGcEpoch {
             "tombstones are dropped before every member has reported {may:?}"
         );
         record.note(self.gc_epoch, &may);
-        let (passed_ms, removed) =
-            (members.passed_ms().min(now.wall_ms).get(), partly_delivered(members));
-        let confirmed = ConfirmedGarbage { upto: self.gc_epoch, passed_ms, removed: &removed, old };
+        let passed_ms = members.passed_ms().min(now.wall_ms).get();
+        let confirmed = ConfirmedGarbage { upto: self.gc_epoch, passed_ms, old };
         let mut step = CollectionStep { budget, rest: self.position.1, dropped: Vec::new() };
         while let Some(chunk) = self.waiting.front().filter(|_| step.budget > 0) {
             if let Some(listings) = chunk[self.position.0..].chunk_by(ListedKey::is_same_key).next()
@@ -173,10 +169,7 @@ impl ClosedGcEpoch {
             }
         }
         (pass.budget, self.position.1) = (step.budget, step.rest);
-        // After a crash, tombstones that are not in their archive yet have to be collected again.
-        if removed.is_empty() {
-            pass.steps.push(CollectorStep::Collected(step.dropped));
-        }
+        pass.steps.push(CollectorStep::Collected(step.dropped));
         self.enter_if_stepped(GcPhase::Confirmed);
     }
 
@@ -186,7 +179,6 @@ impl ClosedGcEpoch {
             && members.confirmed(&members.needed(&self.may), self.closed.mono_ms);
         if is_due {
             let keys = self.take_expired(pass);
-            keyspace.collector().archive_expired(&keys, &partly_delivered(members));
             self.stable_in.extend(keyspace.collector().mark_stable(
                 &keys,
                 self.gc_epoch,
@@ -244,9 +236,4 @@ impl ClosedGcEpoch {
     fn restart_phase(&mut self, keys: VecDeque<SharedTombstones>) {
         (self.waiting, self.position, self.stepped) = (keys, (0, None), VecDeque::new());
     }
-}
-
-/// Lists [`Confirmations::partly_delivered`] as the store names nodes.
-fn partly_delivered(members: &impl Confirmations) -> Vec<u32> {
-    members.partly_delivered().into_iter().map(NodeId::get).collect()
 }

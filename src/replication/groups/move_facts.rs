@@ -35,8 +35,6 @@ pub(crate) trait MoveFacts {
     fn has_reached(&self, node: NodeId, progress: MoveProgress) -> bool;
     /// Whether all other members have reported at least this progress under this node's view.
     fn have_reached(&self, progress: MoveProgress) -> bool;
-    /// Whether this node is rejoining, and has yet to merge writes from before its removal.
-    fn has_undelivered_writes(&self) -> bool;
     /// The record group that will contain everything in the journal so far; 0 without a journal.
     fn next_record_group(&self) -> u64;
     /// Whether the record groups up to this one are durable; true without a journal.

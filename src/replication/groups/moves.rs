@@ -51,8 +51,6 @@ pub(crate) enum MoveEffect {
     /// Withdraw what was announced as causally stable: the fetched keys may have expired
     /// incarnations that are not.
     WithdrawStable,
-    /// Record the other nodes of this group as its in-sync replicas.
-    RecordInSyncReplicas,
     /// Merge this slot map, which begins the next step.
     ChangeSlotMap(SlotMap),
     /// Drop keys in these slots, from a shard on. Call [`Moves::note_dropped`] if none is left, and
@@ -311,10 +309,6 @@ impl Moves {
 
     fn exchange(&mut self, facts: &impl MoveFacts, effects: &mut Vec<MoveEffect>) {
         let Some(exchange) = self.step.exchange_at(MoveProgress::Delivered) else { return };
-        // Other nodes must not drop keys that this node has yet to compare with its own writes.
-        if facts.has_undelivered_writes() {
-            return;
-        }
         if exchange.fetched_in.is_none()
             && facts.others().all(|node| facts.has_compared(node, exchange.since_ms))
         {
@@ -347,7 +341,6 @@ impl Moves {
         if !has_consent {
             return;
         }
-        effects.push(MoveEffect::RecordInSyncReplicas);
         if facts.slot_map().is_moving() {
             let mut next = facts.slot_map().clone();
             next.step_where(|group| {

@@ -10,7 +10,6 @@
 //! The disk may also have been replaced by an older copy, so the members are asked before a node
 //! writes in a closed epoch: see [`EpochProposal`](super::EpochProposal).
 
-use crate::outbound::ConfirmedPrefix;
 use headcount_base::Stamp;
 use serde::{Deserialize, Serialize};
 
@@ -22,10 +21,6 @@ pub(crate) struct Epochs {
     known: Vec<Epoch>,
     /// How often this incarnation of the node was started.
     pub(crate) starts: u64,
-    /// Whether the node has written in an epoch that is no longer listed. A rejoin cannot single
-    /// out those writes. This flag ends the record of the replica state.
-    #[serde(skip)]
-    pub(crate) has_unlisted: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,23 +31,23 @@ struct Epoch {
     /// Whether the epoch is abandoned. No later boot writes in an abandoned epoch, and it stays
     /// open. In an epoch that is not open, this flag records a clean stop of a member.
     is_abandoned: bool,
-    /// The prefix of the epoch's batch log that all members have confirmed.
-    confirmed: ConfirmedPrefix,
+    /// Only 0.5.0 and earlier releases have stored other numbers than 0.
+    unused: (u64, Stamp),
 }
 
 impl Epoch {
     fn new(epoch: u32, is_open: bool) -> Epoch {
-        Epoch { epoch, is_open, is_abandoned: false, confirmed: ConfirmedPrefix::default() }
+        Epoch { epoch, is_open, is_abandoned: false, unused: Default::default() }
     }
 }
 
 impl Epochs {
     /// Creates the epochs of a new node incarnation, which begins by writing in `epoch`.
     pub(crate) fn begin(epoch: u32, is_open: bool, starts: u64) -> Epochs {
-        Epochs { known: vec![Epoch::new(epoch, is_open)], starts, has_unlisted: false }
+        Epochs { known: vec![Epoch::new(epoch, is_open)], starts }
     }
 
-    /// Whether `other` has the same epochs in the same states, ignoring their confirmed prefixes.
+    /// Whether `other` has the same epochs in the same states.
     pub(crate) fn are_like(&self, other: &Epochs) -> bool {
         let flags = |epoch: &Epoch| (epoch.epoch, epoch.is_open, epoch.is_abandoned);
         let (mine, others) = (self.known.iter().map(flags), other.known.iter().map(flags));
@@ -80,9 +75,8 @@ impl Epochs {
 
     /// Makes `epoch` the current one.
     pub(crate) fn take(&mut self, epoch: u32, is_open: bool) {
-        let confirmed = self.confirmed(epoch);
         self.drop(epoch);
-        self.known.push(Epoch { confirmed, ..Epoch::new(epoch, is_open) });
+        self.known.push(Epoch::new(epoch, is_open));
     }
 
     pub(crate) fn drop(&mut self, epoch: u32) {
@@ -103,12 +97,11 @@ impl Epochs {
 
     /// Closes an epoch of an earlier boot if this node durably has all that any member has of it
     /// (`has_all`). Drops an abandoned epoch once all members have as much of it as this node
-    /// (`all_have`). `last` is the epoch's last batch.
-    pub(crate) fn review(&mut self, epoch: u32, last: u64, has_all: bool, all_have: bool) {
+    /// (`all_have`).
+    pub(crate) fn review(&mut self, epoch: u32, has_all: bool, all_have: bool) {
         // A closed epoch is opened again if a member has received more of it from a backup.
         self.set_open(epoch, !has_all);
         self.known.retain(|known| known.epoch != epoch || !known.is_abandoned || !all_have);
-        self.has_unlisted |= last > 0 && self.known.iter().all(|known| known.epoch != epoch);
     }
 
     /// Planted defect: the node ignores that peers may have more of an epoch.
@@ -139,24 +132,6 @@ impl Epochs {
         if let Some(current) = self.known.last_mut() {
             (current.is_open, current.is_abandoned) = (false, true);
         }
-    }
-
-    /// Returns the prefix of an epoch's batch log that all members have confirmed.
-    pub(crate) fn confirmed(&self, epoch: u32) -> ConfirmedPrefix {
-        let known = self.known.iter().find(|known| known.epoch == epoch);
-        known.map(|known| known.confirmed).unwrap_or_default()
-    }
-
-    /// Records a prefix of an epoch's batch log that all members have confirmed.
-    pub(crate) fn note_confirmed(&mut self, epoch: u32, confirmed: ConfirmedPrefix) {
-        let known = self.known.iter_mut().find(|known| known.epoch == epoch);
-        known.into_iter().for_each(|known| known.confirmed = known.confirmed.max(confirmed));
-    }
-
-    /// Returns the latest stamp up to which all members have confirmed this node's writes.
-    pub(crate) fn latest_confirmed(&self) -> Stamp {
-        let confirmed = self.known.iter().map(|known| known.confirmed.upto(u64::MAX));
-        confirmed.max().unwrap_or(Stamp::NEVER)
     }
 
     /// Iterates over all epochs, the latest first.

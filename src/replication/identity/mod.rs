@@ -8,9 +8,8 @@
 mod epochs;
 
 use super::caller::Now;
-use super::outbound::ConfirmedPrefix;
 use super::settings::ReplicationSettings;
-use super::wire::{BootId, ClientAddress, Greeting, ViewEntry};
+use super::wire::{BootId, ClientAddress, Greeting, Lineage, ViewEntry};
 use headcount_base::{MonoMs, NodeId, Replica, is_planted};
 
 pub(crate) use epochs::Epochs;
@@ -22,12 +21,6 @@ const ANSWERED_WITHIN_MS: u64 = 1_000;
 /// without bound.
 const EPOCHS_MAX: usize = 16;
 
-/// How long an outdated node dials only the peer that has found it to be outdated.
-const WITNESS_FIRST_MS: u64 = 20_000;
-
-/// Maximum number of earlier epochs in a greeting, which has to fit in a handshake.
-const TOLD_EPOCHS_MAX: usize = 256;
-
 /// The identity of this node.
 pub struct ReplicaIdentity {
     settings: ReplicationSettings,
@@ -37,12 +30,6 @@ pub struct ReplicaIdentity {
     proposal: Option<EpochProposal>,
     /// Number of record groups that this incarnation had logged when the boot began.
     record_groups_at_start: u64,
-    /// Whether a peer has met a later boot of this incarnation, which means that this node's disk
-    /// is an old copy.
-    is_outdated: bool,
-    /// The address of the peer that has found this node to be outdated, and the time (monotonic ms)
-    /// until which no other is dialled.
-    witness: Option<(String, MonoMs)>,
     /// Number of greetings, one for each connection that was dialled.
     connection_count: u64,
 }
@@ -76,8 +63,6 @@ impl ReplicaIdentity {
             epochs: Epochs::begin(settings.epoch, !settings.is_alone(), boot_id.start),
             proposal: None,
             record_groups_at_start: 0,
-            is_outdated: false,
-            witness: None,
             connection_count: 0,
             settings,
         }
@@ -125,30 +110,30 @@ impl ReplicaIdentity {
         ViewEntry { boot_id: self.boot_id, ..ViewEntry::member(*node, *incarnation, address) }
     }
 
-    /// The greeting for the handshake of the next connection. `met` has the incarnations of other
-    /// nodes that this one has met.
-    pub(crate) fn greeting(&mut self, clients: ClientAddress, met: Vec<(NodeId, u64)>) -> Greeting {
+    /// The greeting for the handshake of the next connection. `met` has the members.
+    pub(crate) fn greeting(
+        &mut self,
+        clients: ClientAddress,
+        met: Vec<(NodeId, u64)>,
+        lineage: Lineage,
+    ) -> Greeting {
         self.connection_count += 1;
         let ReplicationSettings { node, epoch, incarnation, databases, .. } = self.settings;
         Greeting {
             node,
             epoch,
-            epochs: self.epochs.others_than(epoch).take(TOLD_EPOCHS_MAX).collect(),
+            epochs: Vec::new(),
             incarnation,
             boot_id: self.boot_id,
             kept: self.record_groups_at_start,
-            is_outdated: self.is_outdated,
+            is_outdated: false,
             address: self.settings.address.clone(),
             clients,
             connection_number: self.connection_count,
             databases,
             met,
+            lineage: Some(lineage),
         }
-    }
-
-    /// Whether this node has greeted any other.
-    pub(crate) fn has_greeted(&self) -> bool {
-        self.connection_count > 0
     }
 
     /// Takes over the number of connections from the identity that this one replaces.
@@ -161,16 +146,6 @@ impl ReplicaIdentity {
 impl ReplicaIdentity {
     pub(crate) fn epochs(&self) -> &Epochs {
         &self.epochs
-    }
-
-    /// The prefix of the current batch log that all members had confirmed in earlier boots.
-    pub(crate) fn confirmed(&self) -> ConfirmedPrefix {
-        self.epochs.confirmed(self.settings.epoch)
-    }
-
-    /// Records a prefix of the current batch log that all members have confirmed.
-    pub(crate) fn note_confirmed(&mut self, confirmed: ConfirmedPrefix) {
-        self.epochs.note_confirmed(self.settings.epoch, confirmed);
     }
 
     /// Continues an incarnation that has written in `epochs` and logged this many `record_groups`.
@@ -249,7 +224,7 @@ impl ReplicaIdentity {
     /// The batch logs that this incarnation has written in earlier boots. The list is empty while
     /// the current epoch is not decided.
     pub(crate) fn earlier_batch_logs(&self) -> Vec<Replica> {
-        if self.proposal.is_some() || self.is_outdated {
+        if self.proposal.is_some() {
             return Vec::new();
         }
         let Replica { node, epoch } = self.replica();
@@ -257,8 +232,8 @@ impl ReplicaIdentity {
     }
 
     /// Reviews an epoch of an earlier boot; see [`Epochs::review`].
-    pub(crate) fn review_epoch(&mut self, epoch: u32, last: u64, has_all: bool, all_have: bool) {
-        self.epochs.review(epoch, last, has_all, all_have);
+    pub(crate) fn review_epoch(&mut self, epoch: u32, has_all: bool, all_have: bool) {
+        self.epochs.review(epoch, has_all, all_have);
     }
 
     /// Opens or closes the current epoch: while it is open, others may have more of it than this
@@ -279,7 +254,7 @@ impl ReplicaIdentity {
 
     /// Closes the current epoch at a clean stop, unless the node doubts its own disk.
     pub(crate) fn close_epoch(&mut self) {
-        if self.proposal.is_none() && !self.is_outdated {
+        if self.proposal.is_none() {
             self.epochs.close_current();
         }
     }
@@ -289,49 +264,11 @@ impl ReplicaIdentity {
         self.epochs.abandon_open();
     }
 
-    /// Records that a peer has met a later boot of this incarnation. Returns false if that was
-    /// known already.
-    pub(crate) fn mark_outdated(&mut self) -> bool {
-        !std::mem::replace(&mut self.is_outdated, true)
-    }
-
-    /// Records which peer has said that this node is outdated.
-    pub(crate) fn note_witness(&mut self, address: &str, now: Now) {
-        self.witness = Some((address.to_owned(), now.mono_ms + WITNESS_FIRST_MS));
-    }
-
-    /// Whether the peer at this address has said that this node is outdated.
-    pub(crate) fn is_witness(&self, address: &str) -> bool {
-        self.witness.as_ref().is_some_and(|(witness, _)| witness == address)
-    }
-
-    /// Whether this node may dial an address. At first an outdated node dials only the peer that
-    /// has later data. Other peers may run on old copies too. If those removed this node, they
-    /// would refuse the members that have joined since, which would then drop their data.
-    pub fn may_dial(&self, address: &str, now: Now) -> bool {
-        let witness = self.witness.as_ref().filter(|(_, until_ms)| now.mono_ms < *until_ms);
-        witness.is_none_or(|(witness, _)| witness == address)
-    }
-
-    /// Whether this incarnation asks the members to remove it.
-    pub(crate) fn is_outdated(&self) -> bool {
-        self.is_outdated
-    }
-
-    /// Continues with the same data and batch log, as a new incarnation that is at least `latest`.
-    pub(crate) fn renew_incarnation(&mut self, latest: u64) {
-        match self.is_outdated {
-            // The node writes in a fresh epoch already, and must never return to an earlier one.
-            true => self.renew(self.replica(), latest),
-            false => self.settings.incarnation = (self.settings.incarnation + 1).max(latest),
-        }
-    }
-
     /// Continues as a new incarnation that is at least `latest`, and writes as `replica`.
     pub(crate) fn renew(&mut self, replica: Replica, latest: u64) {
         (self.settings.node, self.settings.epoch) = (replica.node_id(), replica.epoch);
         self.settings.incarnation = (self.settings.incarnation + 1).max(latest);
         self.epochs = Epochs::begin(replica.epoch, !self.settings.is_alone(), self.epochs.starts);
-        (self.proposal, self.is_outdated, self.witness) = (None, false, None);
+        self.proposal = None;
     }
 }

@@ -7,6 +7,7 @@
 //! the payloads.
 
 mod collections;
+mod compat;
 mod coverage;
 mod record_group_count;
 mod redo;
@@ -21,6 +22,7 @@ pub(crate) use replica_state::{CannotResume, Unfetched, first_stamp};
 
 use super::garbage::CollectorStep;
 use super::progress::DrainProgress;
+use super::wire::batch::Deltas;
 use super::wire::vector::covers;
 use super::wire::{EncodedFrame, PeerFrame, VersionVector};
 use coverage::{Coverage, suspended};
@@ -42,8 +44,8 @@ pub(crate) const STABLE: u8 = 4;
 /// Record kind: key incarnations that were dropped, as [`ExpiredIncarnations`], and then
 /// tombstones that were.
 pub(crate) const DROPPED: u8 = 5;
-/// Record kind: the node has dropped its whole state and continues as a new incarnation, with the
-/// states in this record ([`FreshState`]).
+/// Record kind: the node has dropped its whole state and continues as a new incarnation
+/// ([`FreshState`]).
 pub(crate) const FRESH_STATE: u8 = 6;
 /// Record kind: keys that were removed without tombstones ([`Removed`]). Only earlier builds wrote
 /// this kind and [`REMOVED_AND_BATCH`]; now a batch has the removals among its deltas.
@@ -66,8 +68,8 @@ pub(crate) const DROPPED_SLOTS: u8 = 13;
 /// Record kind: a [`ReplicaState`] that omits the slot map and the in-sync replicas, because they
 /// are those of the previous one. The slot map grows with each move, but rarely changes.
 pub(crate) const STATE_IN_SAME_GROUPS: u8 = 14;
-/// Record kind: like [`STATE_IN_SAME_GROUPS`], but it also omits the unchanged undelivered writes
-/// of a rejoining node. There may be many, and they stay until all members hold them.
+/// Record kind: like [`STATE_IN_SAME_GROUPS`], but it also omits the writes in `compat`. Only
+/// earlier releases wrote this kind.
 pub(crate) const STATE_WITH_SAME_WRITES: u8 = 15;
 /// Record kind: like [`STATE_WITH_SAME_WRITES`], but it also omits the view, and its vectors
 /// have only the entries that were raised. Both grow with each node that the cluster has had.
@@ -134,7 +136,7 @@ pub(crate) type Removed<'a> = Vec<(u16, &'a [u8])>;
 #[derive(Debug, Serialize, Deserialize)]
 pub struct FreshState {
     pub(crate) replica_state: ReplicaState,
-    /// Number of states in `states`.
+    /// Number of states in `states`. Only earlier releases have kept any.
     pub(crate) count: u32,
     pub(crate) states: Vec<u8>,
 }
@@ -239,14 +241,16 @@ impl Journal {
         }
     }
 
-    /// Records that the node has dropped everything except the states in `fresh`.
-    pub(crate) fn start_from_scratch(&mut self, fresh: &FreshState) {
+    /// Records that the node has dropped all keys, and continues with `replica_state`.
+    pub(crate) fn start_from_scratch(&mut self, replica_state: ReplicaState) {
+        let states = Deltas::new(Stamp::NEVER).finish(&());
+        let fresh = FreshState { replica_state, count: 0, states };
         // The new incarnation does not hold what the previous one did.
         self.marks.iter_mut().for_each(|mark| mark.claims.holds.clear());
         self.logged_holds.clear();
         // The record has no slot map, so the next one must have it.
         self.replica_state = None;
-        self.push(FRESH_STATE, postcard::to_stdvec(fresh).unwrap_or_default());
+        self.push(FRESH_STATE, postcard::to_stdvec(&fresh).unwrap_or_default());
         // The record is a complete state, so recovery can use all that follows it, until the next
         // snapshot has ended.
         self.coverage = Coverage::Whole;
@@ -331,7 +335,7 @@ impl Journal {
     }
 
     /// Whether the durable records still name another node incarnation than this one.
-    pub(crate) fn awaits_rejoin_as(&self, incarnation: u64) -> bool {
+    pub(crate) fn awaits_record_of(&self, incarnation: u64) -> bool {
         self.announced.me.is_some_and(|(_, stored)| stored != incarnation)
     }
 

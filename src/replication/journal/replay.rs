@@ -9,8 +9,8 @@ use super::{
     STABLE, STATE_IN_SAME_GROUPS, STATE_IN_SAME_VIEW, STATE_WITH_SAME_WRITES, STATES, SUSPENDED,
     has_states,
 };
+use crate::admission::Provenance;
 use crate::caller::InputFault;
-use crate::rejoin::ReplayedBatches;
 use crate::wire::batch::{BatchHead, EncodedStates, FRAME_BYTES_MAX};
 use crate::wire::{batch, decompress};
 use headcount_base::codec::Malformed;
@@ -39,7 +39,6 @@ pub struct JournalReplay {
     /// The peers' batches since the last recorded [`ReplicaState`], each as record number, replica
     /// and batch number.
     batches: Vec<(u64, Replica, u64)>,
-    own_batches: ReplayedBatches,
     /// The records in which a delta had a causal gap.
     gap_records: BTreeSet<u64>,
     /// Since when (Unix ms) the journal was suspended. Until it is resumed, only the identity of
@@ -149,8 +148,7 @@ impl JournalReplay {
             let has_gap = self.gap_records.contains(&record);
             self.replica_state().note_batch(replica, seq, has_gap);
         }
-        let (stale_since_ms, replayed) = (self.suspended_ms, self.own_batches);
-        Some(ReplicaState { stale_since_ms, replayed, ..self.replica_state? })
+        Some(ReplicaState { stale_since_ms: self.suspended_ms, ..self.replica_state? })
     }
 
     /// Applies the next record.
@@ -288,8 +286,8 @@ impl JournalReplay {
             RecordedChange::FreshState(fresh) => {
                 let FreshState { mut replica_state, count, states } = *fresh;
                 replica_state.stay_in_group_of(self.replica_state());
-                keyspace.converter().change_replica_id(keyspace.me(), now_ms.get(), |_| Vec::new());
-                self.own_batches = ReplayedBatches::default();
+                keyspace.converter().change_replica_id(keyspace.me(), now_ms.get());
+                replica_state.provenance = Provenance::new(replica_state.incarnation);
                 self.set_replica_state(replica_state);
                 // These are the node's own whole states, so they cannot have a causal gap.
                 merge(
@@ -329,9 +327,6 @@ impl JournalReplay {
         }
         if origin == BatchOrigin::Peer {
             self.batches.push((self.taken, replica, head.seq));
-        } else if state.view.iter().any(|entry| entry.node != replica.node_id()) {
-            let batch = payload.get(size_of::<u32>()..).unwrap_or_default();
-            self.own_batches.push(replica, head.seq, batch);
         }
         let start = payload.len() - bytes.len();
         Ok(self.states(payload, start, count))
@@ -346,8 +341,13 @@ impl JournalReplay {
     fn take_replica_state<'a>(
         &mut self,
         keyspace: &Keyspace,
-        replica_state: ReplicaState,
+        mut replica_state: ReplicaState,
     ) -> ReplayStep<'a> {
+        if let Some(before) =
+            self.replica_state.as_ref().filter(|_| replica_state.provenance.is_unknown())
+        {
+            replica_state.provenance = before.provenance.clone();
+        }
         // Keys take the least memory if the store knows its replica id before they are loaded.
         if let Some(me) = replica_state.continues_as().filter(|_| self.replica_state.is_none()) {
             keyspace.begin_as(me);
@@ -361,7 +361,6 @@ impl JournalReplay {
 
     /// Takes a recorded [`ReplicaState`], which covers all records before it.
     fn set_replica_state(&mut self, replica_state: ReplicaState) {
-        self.own_batches.discard_confirmed(&replica_state.epochs);
         self.replica_state = Some(replica_state);
         self.batches.clear();
     }

@@ -1,13 +1,13 @@
 //! The replication state that a node keeps on disk beside its keys.
 
+use super::compat::StoredWrites;
 use super::{
     DIVIDED_STATE, JournalRecord, REPLICA_STATE, RESERVED_MS, STATE_IN_SAME_GROUPS,
-    STATE_IN_SAME_VIEW, STATE_WITH_SAME_WRITES,
+    STATE_IN_SAME_VIEW,
 };
+use crate::admission::Provenance;
 use crate::groups::SlotMap;
 use crate::identity::Epochs;
-use crate::members::InSyncReplicas;
-use crate::rejoin::{ReplayedBatches, UnreplicatedKeys};
 use crate::versions::Inbound;
 use crate::wire::message::TrailingField;
 use crate::wire::{Departures, ProtocolVersion, VersionVector, ViewEntry, VoterRecord, vector};
@@ -25,9 +25,11 @@ pub struct ReplicaState {
     pub(crate) may: VersionVector,
     pub(crate) inbound: BTreeMap<Replica, Inbound>,
     pub(crate) view: Arc<Vec<ViewEntry>>,
-    pub(crate) ends: VersionVector,
+    /// Only earlier releases have stored any entry.
+    pub(crate) unused: VersionVector,
     pub(crate) quorum: Vec<NodeId>,
-    pub(crate) unreplicated: UnreplicatedKeys,
+    /// Only earlier releases have stored any.
+    pub(crate) stored_writes: Vec<StoredWrites>,
     /// Upper bound of the state that this node has collected.
     pub(crate) collected: VersionVector,
     /// The node has issued no stamp later than this one.
@@ -35,15 +37,12 @@ pub struct ReplicaState {
     pub(crate) epochs: Epochs,
     /// The count of record groups for peers, up to the one that contains this state.
     pub(crate) record_groups: u64,
-    /// This field and the slot map are stored after the others, in a record of the kind
-    /// [`DIVIDED_STATE`].
-    #[serde(skip)]
-    pub(crate) in_sync_replicas: InSyncReplicas,
+    /// This field is stored after the others, in a record of the kind [`DIVIDED_STATE`].
     #[serde(skip)]
     pub(crate) slot_map: SlotMap,
     /// The protocol version that all members have announced, so that a node which restarts while
-    /// one is away goes on using it. This number and the next three fields end each record, unless
-    /// they are empty.
+    /// one is away goes on using it. This number and the next five fields end each record.
+    /// Records of earlier releases may end before any of them.
     #[serde(skip)]
     pub(crate) common_version: ProtocolVersion,
     #[serde(skip)]
@@ -53,17 +52,20 @@ pub struct ReplicaState {
     /// When a lost group was restored (Unix ms), for as long as that keeps nodes from folding.
     #[serde(skip)]
     pub(crate) restored_ms: Option<UnixMs>,
-    /// The voters of `primary-quorum`. If there are any, the fields before them are never omitted.
+    /// The voters of `primary-quorum`.
     #[serde(skip)]
     pub(crate) voters: VoterRecord,
+    /// A record omits this field if it is that of the previous one.
+    #[serde(skip)]
+    pub(crate) provenance: Provenance,
     /// The time (Unix ms) after which writes are missing, if the node keeps no log and stopped
     /// without a snapshot.
     #[serde(skip)]
     pub(crate) stale_since_ms: Option<UnixMs>,
-    /// Only the state that results from a replay has these.
-    #[serde(skip)]
-    pub(crate) replayed: ReplayedBatches,
 }
+
+/// What precedes the slot map in a record. Only earlier releases have stored any nodes.
+type UnusedNodes = Option<Vec<(NodeId, u64)>>;
 
 /// What a node may lack although its version vectors do not show it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -102,53 +104,43 @@ impl ReplicaState {
     pub(crate) fn record(&self) -> JournalRecord {
         let mut payload = postcard::to_stdvec(self).unwrap_or_default();
         if !self.slot_map.is_divided() {
-            return self.finish(REPLICA_STATE, payload);
+            return self.finish(REPLICA_STATE, payload, true);
         }
-        payload.extend(postcard::to_stdvec(&self.in_sync_replicas).unwrap_or_default());
+        payload.extend(postcard::to_stdvec(&UnusedNodes::None).unwrap_or_default());
         payload.extend(self.slot_map.to_bytes());
-        self.finish(DIVIDED_STATE, payload)
+        self.finish(DIVIDED_STATE, payload, true)
     }
 
     /// Encodes this state as a journal record that may omit what has not changed since `before`,
     /// the last recorded state.
     pub(crate) fn record_after(&self, before: Option<&ReplicaState>) -> JournalRecord {
-        let has_same_groups = |before: &ReplicaState| {
-            before.slot_map == self.slot_map && before.in_sync_replicas == self.in_sync_replicas
-        };
-        let Some(before) = before.filter(|before| has_same_groups(before)) else {
+        let Some(before) = before.filter(|before| before.slot_map == self.slot_map) else {
             return self.record();
         };
-        if let Some(changes) = self.changes_since(before) {
-            return self
-                .finish(STATE_IN_SAME_VIEW, postcard::to_stdvec(&changes).unwrap_or_default());
-        }
-        if !self.unreplicated.is_empty() && self.unreplicated == before.unreplicated {
-            let rest = ReplicaState { unreplicated: UnreplicatedKeys::default(), ..self.clone() };
-            let payload = postcard::to_stdvec(&rest).unwrap_or_default();
-            return self.finish(STATE_WITH_SAME_WRITES, payload);
-        }
-        if !self.slot_map.is_divided() {
-            return self.record();
-        }
-        let payload = postcard::to_stdvec(self).unwrap_or_default();
-        self.finish(STATE_IN_SAME_GROUPS, payload)
+        let changes = self.changes_since(before);
+        let (kind, state) = match &changes {
+            Some(changes) => (STATE_IN_SAME_VIEW, changes),
+            None if self.slot_map.is_divided() => (STATE_IN_SAME_GROUPS, self),
+            None => (REPLICA_STATE, self),
+        };
+        let payload = postcard::to_stdvec(state).unwrap_or_default();
+        state.finish(kind, payload, self.provenance != before.provenance)
     }
 
     fn vectors(&self) -> [&VersionVector; 4] {
-        [&self.holds, &self.may, &self.ends, &self.collected]
+        [&self.holds, &self.may, &self.collected, &self.provenance.confirmed.by_all.upto]
     }
 
     fn vectors_mut(&mut self) -> [&mut VersionVector; 4] {
-        [&mut self.holds, &mut self.may, &mut self.ends, &mut self.collected]
+        let confirmed = &mut self.provenance.confirmed.by_all.upto;
+        [&mut self.holds, &mut self.may, &mut self.collected, confirmed]
     }
 
     /// The content of a [`STATE_IN_SAME_VIEW`] record, if that is possible and much shorter.
     fn changes_since(&self, before: &ReplicaState) -> Option<ReplicaState> {
         let is_long = self.may.history_digest() != 0 || self.view.len() > 2 * self.quorum.len() + 1;
-        let is_same =
-            is_long && self.view == before.view && self.unreplicated == before.unreplicated;
-        let mut changes = is_same.then(|| self.clone())?;
-        (changes.view, changes.unreplicated) = Default::default();
+        let mut changes = (is_long && self.view == before.view).then(|| self.clone())?;
+        changes.view = Arc::default();
         for (vector, before) in changes.vectors_mut().into_iter().zip(before.vectors()) {
             before.exceeding(vector).next().is_none().then_some(())?;
             *vector = vector::beyond(vector, before);
@@ -156,24 +148,15 @@ impl ReplicaState {
         Some(changes)
     }
 
-    fn finish(&self, kind: u8, mut payload: Vec<u8>) -> JournalRecord {
-        let version = self.common_version.to_stored();
-        let has_unlisted = self.epochs.has_unlisted;
-        let has_voters = self.voters != VoterRecord::default();
-        let restored_ms = self.restored_ms.or(has_voters.then_some(UnixMs::ZERO));
-        if self.departures != Departures::default() || restored_ms.is_some() || has_unlisted {
-            let rest = (version, &self.unfetched, &self.departures);
-            payload.extend(postcard::to_stdvec(&rest).unwrap_or_default());
-            payload.extend(restored_ms.into_iter().flat_map(|ms| ms.get().to_le_bytes()));
-            payload.extend((has_unlisted || has_voters).then_some(u8::from(has_unlisted)));
-            if has_voters {
-                let voters = (&self.voters, &self.voters.served);
-                payload.extend(postcard::to_stdvec(&voters).unwrap_or_default());
-            }
-        } else if self.unfetched != Unfetched::default() {
-            payload.extend(postcard::to_stdvec(&(version, &self.unfetched)).unwrap_or_default());
-        } else if version != 0 {
-            payload.extend(postcard::to_stdvec(&version).unwrap_or_default());
+    /// Appends the fields that end each record.
+    fn finish(&self, kind: u8, mut payload: Vec<u8>, has_provenance: bool) -> JournalRecord {
+        let restored_ms = self.restored_ms.unwrap_or(UnixMs::ZERO).get().to_le_bytes();
+        let first = (self.common_version.to_stored(), &self.unfetched, &self.departures);
+        // Each 0 stands for a field that only earlier releases have used.
+        let rest = (first, restored_ms, 0u8, &self.voters, 0u8, &self.departures.displaced_minutes);
+        payload.extend(postcard::to_stdvec(&rest).unwrap_or_default());
+        if has_provenance {
+            payload.extend(postcard::to_stdvec(&self.provenance).unwrap_or_default());
         }
         JournalRecord { kind, payload }
     }
@@ -191,13 +174,9 @@ impl ReplicaState {
             }
         }
         if kind != STATE_IN_SAME_GROUPS {
-            self.unreplicated = before.unreplicated.clone();
+            self.stored_writes.clone_from(&before.stored_writes);
         }
-        ReplicaState {
-            in_sync_replicas: before.in_sync_replicas.clone(),
-            slot_map: before.slot_map.clone(),
-            ..self
-        }
+        ReplicaState { slot_map: before.slot_map.clone(), ..self }
     }
 
     /// Completes a state that was recorded without a slot map: the node is in the same group as
@@ -211,7 +190,7 @@ impl ReplicaState {
     pub(crate) fn read(kind: u8, payload: &[u8]) -> Option<ReplicaState> {
         let (mut state, mut rest): (ReplicaState, _) = postcard::take_from_bytes(payload).ok()?;
         if kind == DIVIDED_STATE {
-            (state.in_sync_replicas, rest) = postcard::take_from_bytes(rest).ok()?;
+            (_, rest) = postcard::take_from_bytes::<UnusedNodes>(rest).ok()?;
             (state.slot_map, rest) = SlotMap::take(rest)?;
         }
         let (version, mut rest) = postcard::take_from_bytes(rest).unwrap_or_default();
@@ -224,12 +203,14 @@ impl ReplicaState {
                 after,
             );
         }
-        state.epochs.has_unlisted = rest.first() == Some(&1);
         if let [_, voters @ ..] = rest
             && !voters.is_empty()
         {
             (state.voters, rest) = postcard::take_from_bytes(voters).ok()?;
-            state.voters.served = postcard::from_bytes(rest).unwrap_or_default();
+            (_, rest) = postcard::take_from_bytes::<Vec<&[u8]>>(rest).unwrap_or_default();
+            (state.departures.displaced_minutes, rest) =
+                postcard::take_from_bytes(rest).unwrap_or_default();
+            state.provenance = postcard::from_bytes(rest).unwrap_or_default();
         }
         Some(state)
     }
@@ -244,7 +225,6 @@ impl ReplicaState {
         (self.node, self.incarnation) == (later.node, later.incarnation)
             && self.view == later.view
             && self.slot_map == later.slot_map
-            && self.in_sync_replicas == later.in_sync_replicas
             && self.common_version == later.common_version
             && self.quorum == later.quorum
             && self.departures == later.departures
@@ -256,24 +236,12 @@ impl ReplicaState {
     /// Takes the node's identity and the members from a later record, but not its version vectors,
     /// because the data that they describe was not logged.
     pub(crate) fn adopt_identity(&mut self, later: ReplicaState) {
-        let is_member = |view: &[ViewEntry], node: NodeId| {
-            view.iter().any(|entry| entry.node == node && entry.is_member())
-        };
-        // For each batch log that has ended since, remember how much of it this state has.
-        for (batch_log, _) in
-            self.may.iter().filter(|(batch_log, _)| is_member(&self.view, batch_log.node_id()))
-        {
-            if !is_member(&later.view, batch_log.node_id()) && self.ends.get(batch_log).is_none() {
-                let held = self.holds.get(batch_log).copied().unwrap_or(0);
-                vector::raise(&mut self.ends, *batch_log, held);
-            }
-        }
-        self.ends.retain(|batch_log, _| !is_member(&later.view, batch_log.node_id()));
+        self.provenance.confirmed = later.provenance.confirmed;
         vector::join(&mut self.collected, &later.collected);
         self.reserved = self.reserved.max(later.reserved);
         (self.node, self.incarnation) = (later.node, later.incarnation);
         (self.view, self.quorum) = (later.view, later.quorum);
-        (self.in_sync_replicas, self.slot_map) = (later.in_sync_replicas, later.slot_map);
+        self.slot_map = later.slot_map;
         (self.epochs, self.record_groups) = (later.epochs, later.record_groups);
         (self.common_version, self.departures) = (later.common_version, later.departures);
         (self.restored_ms, self.voters) = (later.restored_ms, later.voters);
@@ -329,20 +297,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_last_three_fields_are_read_in_any_combination() {
-        for restored_ms in [None, Some(1)] {
-            for (has_unlisted, has_voters) in
-                [(false, false), (false, true), (true, false), (true, true)]
-            {
-                let mut state = ReplicaState {
-                    restored_ms: restored_ms.map(UnixMs::new),
-                    ..ReplicaState::default()
-                };
-                state.epochs.has_unlisted = has_unlisted;
-                if has_voters {
-                    state.voters.force(vec![NodeId::new(1), NodeId::new(2)]);
-                    state.voters.served.push(b"lock:".to_vec());
-                }
+    fn the_last_fields_are_read_in_any_combination() {
+        for restored_ms in [None, Some(UnixMs::new(1))] {
+            for voters in [vec![], vec![NodeId::new(1), NodeId::new(2)]] {
+                let provenance = Provenance::new(7);
+                let mut state = ReplicaState { restored_ms, provenance, ..ReplicaState::default() };
+                state.voters.force(voters);
                 let JournalRecord { kind, payload } = state.record();
                 assert_eq!(ReplicaState::read(kind, &payload), Some(state));
             }

@@ -1,24 +1,15 @@
-//! Decides which side of a partition may remove members, and remembers the latest removals.
+//! Decides which side of a partition may remove members.
 //!
 //! A new member takes over the vote of an absent one. Otherwise nodes that were replaced would soon
 //! outnumber the others, and nobody could remove them. As in Raft's joint consensus, the old and
 //! the new voters both decide until a majority of each knows of the change.
 
 use super::MembershipView;
-use crate::wire::{Departures, Electorate, MemberState, Removal, Voters};
-use headcount_base::{NodeId, Replica};
-use std::cmp::Reverse;
+use crate::wire::{Departures, Electorate, Voters};
+use headcount_base::{MonoMs, NodeId};
+use std::collections::BTreeMap;
 
-/// At least this many removals are remembered.
-const REMOVALS_MIN: usize = 2;
-
-impl Removal {
-    /// Whether the node may return with writes of this replica that nobody else has.
-    pub(crate) fn may_bring(&self, writer: Replica) -> bool {
-        writer.node_id() == self.node
-            && (self.epochs.is_empty() || self.epochs.contains(&writer.epoch))
-    }
-}
+const MINUTE_MS: u64 = 60_000;
 
 impl Voters {
     /// Whether this side of a network partition may remove members. Only the majority may or, of
@@ -59,6 +50,25 @@ impl MembershipView {
         before.chain([&self.voters()]).all(|voters| voters.decide(self, is_here))
     }
 
+    /// For how long a new member has had the vote of this one; 0 if none has.
+    pub(crate) fn displaced_ms(&self, node: NodeId) -> u64 {
+        self.departures.displaced_minutes.get(&node).map_or(0, |it| u64::from(*it) * MINUTE_MS)
+    }
+
+    /// Adds the time that has passed to that of the displaced members. The monotonic clock counts
+    /// it, so a wrong wall clock removes nobody.
+    pub(crate) fn count_displaced_time(&mut self, now_ms: MonoMs) {
+        let counted_ms = self.counted_ms.get_or_insert(now_ms);
+        let passed = now_ms.since(*counted_ms) / MINUTE_MS;
+        *counted_ms += passed * MINUTE_MS;
+        let Departures { electorate, displaced_minutes: minutes, .. } = &mut self.departures;
+        minutes.retain(|node, _| electorate.current.displaced.contains(node));
+        for node in &electorate.current.displaced {
+            let minutes = minutes.entry(*node).or_default();
+            *minutes = minutes.saturating_add(passed.try_into().unwrap_or(u32::MAX));
+        }
+    }
+
     /// Begins or completes a change of the voters. `reported` returns the electorate of each other
     /// member that is connected and knows of electorates.
     pub(crate) fn review_voters<'r>(
@@ -82,7 +92,10 @@ impl MembershipView {
             self.members().map(|entry| entry.node).partition(is_here);
         let is_due = match displaced.is_empty() {
             true => !old.displaced.is_empty() && self.is_quorum(),
-            false => nodes.len() >= old.nodes.len() && !old.nodes.iter().all(is_here),
+            false => {
+                nodes.len() >= old.nodes.len()
+                    && (!old.nodes.iter().all(is_here) || old.displaced.iter().any(is_here))
+            }
         };
         // Only one node proposes, so that the others have nothing to choose between.
         let proposer = old.nodes.iter().chain(&nodes).copied().find(is_here);
@@ -95,36 +108,22 @@ impl MembershipView {
     }
 
     /// Merges what a peer knows, or what an earlier boot has stored.
-    pub(crate) fn merge_departures(&mut self, other: &Departures) {
-        if other.electorate > self.departures.electorate {
-            self.departures.electorate.clone_from(&other.electorate);
+    pub(crate) fn merge_departures(
+        &mut self,
+        electorate: &Electorate,
+        minutes: &BTreeMap<NodeId, u32>,
+    ) {
+        let known = &mut self.departures;
+        if *electorate > known.electorate {
+            known.electorate.clone_from(electorate);
+            known.displaced_minutes.clear();
         }
-        if other.removals != self.departures.removals {
-            self.add_removals(&other.removals);
-        }
-    }
-
-    /// Records the removal of a member, which may have undelivered writes in these epochs.
-    pub(crate) fn note_removal(&mut self, node: NodeId, epochs: Vec<u32>) {
-        let number = self.departures.removals.first().map_or(0, |it| it.number.saturating_add(1));
-        self.add_removals(&[Removal { number, node, epochs }]);
-    }
-
-    /// Keeps enough removals for the minority of a partition, and drops the nodes that are back.
-    pub(super) fn add_removals(&mut self, more: &[Removal]) {
-        let mut all = [&self.departures.removals, more].concat();
-        all.retain(|it| self.get(it.node).is_some_and(|entry| entry.state == MemberState::Removed));
-        all.sort_unstable_by_key(|it| (it.node, Reverse(it.number)));
-        all.dedup_by(|other, kept| {
-            if other.node == kept.node {
-                kept.epochs.append(&mut other.epochs);
-                kept.epochs.sort_unstable();
-                kept.epochs.dedup();
+        for (node, minutes) in minutes.iter().filter(|_| *electorate == known.electorate) {
+            let own = known.displaced_minutes.entry(*node).or_default();
+            if minutes > own {
+                // The peer has counted the current minute, so this node must not count it again.
+                (*own, self.counted_ms) = (*minutes, None);
             }
-            other.node == kept.node
-        });
-        all.sort_unstable_by(|one, other| other.cmp(one));
-        all.truncate(self.others().count().max(REMOVALS_MIN));
-        self.departures.removals = all;
+        }
     }
 }

@@ -246,7 +246,7 @@ mod tests {
         let pairs = pairs.filter(|(node, peer)| node != peer);
         for (node, peer) in pairs.clone().filter(|_| are_connected) {
             let mut peer = ReplicaIdentity::new(ReplicationSettings::for_tests(peer), 1);
-            let greeting = peer.greeting(ClientAddress::default(), Vec::new());
+            let greeting = peer.greeting(ClientAddress::default(), Vec::new(), Default::default());
             nodes[node as usize - 1].announce_to(&greeting, at(0));
         }
         for now in (0..60_000).step_by(100).map(at) {
@@ -283,7 +283,10 @@ mod tests {
         let now = Now::new(UnixMs::new(1), MonoMs::new(1));
         let mut detector = FailureDetector::new(&ReplicationSettings::for_tests(u32::MAX), 1);
         let mut peer = ReplicaIdentity::new(ReplicationSettings::for_tests(1), 1);
-        detector.announce_to(&peer.greeting(ClientAddress::default(), Vec::new()), now);
+        detector.announce_to(
+            &peer.greeting(ClientAddress::default(), Vec::new(), Default::default()),
+            now,
+        );
         let (packets, _) = detector.take();
         assert!(!packets.is_empty());
         assert!(packets.iter().all(|(_, packet)| Packet::read(packet) == Packet::Detector(packet)));

@@ -7,4 +7,4 @@ mod detector;
 mod view;
 
 pub(crate) use detector::FailureDetector;
-pub(crate) use view::{InSyncReplicas, MembershipView};
+pub(crate) use view::MembershipView;

@@ -6,8 +6,8 @@
 //! view.
 
 use crate::groups::{GroupNodes, SlotMap};
-use crate::wire::{Departures, MemberState, ViewEntry};
-use headcount_base::NodeId;
+use crate::wire::{Departures, MemberState, Objection, ViewEntry};
+use headcount_base::{MonoMs, NodeId};
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -25,30 +25,17 @@ pub(crate) struct MembershipView {
     /// The number of `nodes` in this node's group.
     known_in_my_group: usize,
     pub(crate) departures: Departures,
+    /// When `departures.displaced_minutes` was last right; `None` if it has just been merged.
+    pub(super) counted_ms: Option<MonoMs>,
     /// The hash of `nodes`, which is needed for every version report.
     members_hash: u64,
     /// Ids of the members that last agreed on the view; empty if this node has never agreed with
     /// another.
     quorum: Vec<NodeId>,
-    /// The latest incarnation of each former member. This node may have data of it that nobody else
-    /// has.
-    former: BTreeMap<NodeId, u64>,
-    /// The earliest incarnation of each node that a peer had met before a later one replaced it.
-    /// This node has the peer's data, and so may have what that incarnation had.
-    inherited: BTreeMap<NodeId, u64>,
-    /// The incarnations that this node had met in earlier boots. Every greeting of this boot names
-    /// them.
-    met_earlier: Vec<(NodeId, u64)>,
     slot_map: SlotMap,
     /// The nodes of this node's group according to `slot_map`. Each tick asks for every peer.
     own_group: GroupNodes,
-    in_sync_replicas: InSyncReplicas,
 }
-
-/// The other nodes of this node's group that are known to have its keys, each with its incarnation.
-/// They are recorded whenever all members have exchanged their keys, and are `None` before that.
-/// Nodes that have joined since may lack keys that had moved to the group.
-pub(crate) type InSyncReplicas = Option<Vec<(NodeId, u64)>>;
 
 impl MembershipView {
     /// Creates the view of a node that knows only itself.
@@ -96,71 +83,19 @@ impl MembershipView {
         self.slot_map.group_of(one) == self.slot_map.group_of(other)
     }
 
-    pub(crate) fn in_sync_replicas(&self) -> &InSyncReplicas {
-        &self.in_sync_replicas
+    /// The members, each with its incarnation.
+    pub(crate) fn incarnations(&self) -> Vec<(NodeId, u64)> {
+        self.members().map(|entry| (entry.node, entry.incarnation)).collect()
     }
 
-    /// Records the other nodes of this group as in-sync replicas, because all members have
-    /// exchanged their keys.
-    pub(crate) fn note_exchanged(&mut self) {
-        self.in_sync_replicas = Some(self.own_group().collect());
-    }
-
-    /// Whether this incarnation of another node is known to have the keys of this node's group.
-    pub(crate) fn is_in_sync_replica(&self, entry: &ViewEntry) -> bool {
-        let it = (entry.node, entry.incarnation);
-        match &self.in_sync_replicas {
-            Some(in_sync_replicas) => in_sync_replicas.contains(&it),
-            // A node that has lost its data since this one met it may not have fetched the keys
-            // again.
-            None => {
-                self.own_group().any(|known| known == it) && !self.former.contains_key(&entry.node)
-            }
+    /// What this view says against a node that describes itself by `entry`.
+    pub(crate) fn objection_to(&self, entry: &ViewEntry) -> Option<Objection> {
+        let known = self.get(entry.node).filter(|it| it.incarnation >= entry.incarnation)?;
+        let is_same = known.incarnation == entry.incarnation;
+        if known.removed >= entry.incarnation || is_same && !known.is_member() {
+            return Some(Objection::Removed);
         }
-    }
-
-    fn own_group(&self) -> impl Iterator<Item = (NodeId, u64)> {
-        let own_group = self.others().filter(|entry| self.is_in_my_group(entry.node));
-        own_group.map(|entry| (entry.node, entry.incarnation))
-    }
-
-    /// Takes over the in-sync replicas of an earlier boot or incarnation.
-    pub(crate) fn restore_in_sync_replicas(&mut self, in_sync_replicas: InSyncReplicas) {
-        self.in_sync_replicas = in_sync_replicas;
-    }
-
-    /// The incarnations of other nodes that are members here, or were.
-    pub(crate) fn met(&self) -> impl Iterator<Item = (NodeId, u64)> {
-        let members = self.members().map(|entry| (entry.node, entry.incarnation));
-        let former = self.former.iter().map(|(node, incarnation)| (*node, *incarnation));
-        let inherited = self.inherited.iter().map(|(node, incarnation)| (*node, *incarnation));
-        members.chain(former).filter(|(node, _)| *node != self.me).chain(inherited)
-    }
-
-    /// Whether this boot has met an incarnation that a peer's view (`entries`) lists as removed.
-    /// That matters only if this node has never agreed on the view with anybody.
-    pub(crate) fn has_met_removed(&self, entries: &[ViewEntry]) -> bool {
-        let is_removed = |(node, incarnation): (NodeId, u64)| {
-            self.get(node).is_none_or(|known| known.removed < incarnation)
-                && entries.iter().any(|it| it.node == node && it.removed >= incarnation)
-        };
-        self.quorum.is_empty()
-            && self.met().filter(|it| !self.met_earlier.contains(it)).any(is_removed)
-    }
-
-    /// Treats as met the incarnations that a peer has `met` and that later ones have replaced in
-    /// its view (`entries`). Incarnations that the peer knows to be removed are left out, because
-    /// the peer took part in removing them.
-    pub(crate) fn inherit(&mut self, met: &[(NodeId, u64)], entries: &[ViewEntry]) {
-        for &(node, incarnation) in met {
-            let is_replaced = |it: &ViewEntry| {
-                it.node == node && it.incarnation > incarnation && it.removed < incarnation
-            };
-            if entries.iter().any(is_replaced) {
-                let known = self.inherited.entry(node).or_insert(incarnation);
-                *known = incarnation.min(*known);
-            }
-        }
+        (!is_same || entry.boot_id.is_outdated_by(known.boot_id)).then_some(Objection::Outdated)
     }
 
     /// The members that last agreed on the view.
@@ -180,9 +115,9 @@ impl MembershipView {
         }
     }
 
-    /// Restores the quorum of an earlier boot. Call this after the entries of its view are merged.
+    /// Restores the quorum of an earlier boot.
     pub(crate) fn restore_quorum(&mut self, quorum: Vec<NodeId>) {
-        (self.quorum, self.met_earlier) = (quorum, self.met().collect());
+        self.quorum = quorum;
     }
 
     /// Returns the members that are not `here`, if this side of a network partition may remove
@@ -231,20 +166,12 @@ impl MembershipView {
 
     /// Adds or replaces an entry, and returns true if the view has changed.
     fn put(&mut self, entry: ViewEntry) -> bool {
-        let ViewEntry { node, incarnation, state, .. } = entry;
-        let before = match self.nodes.binary_search_by_key(&node, |known| known.node) {
+        match self.nodes.binary_search_by_key(&entry.node, |known| known.node) {
             Ok(at) if self.nodes[at] == entry => return false,
-            Ok(at) => Some(std::mem::replace(&mut Arc::make_mut(&mut self.nodes)[at], entry)),
-            Err(at) => {
-                Arc::make_mut(&mut self.nodes).insert(at, entry);
-                None
-            }
-        };
+            Ok(at) => Arc::make_mut(&mut self.nodes)[at] = entry,
+            Err(at) => Arc::make_mut(&mut self.nodes).insert(at, entry),
+        }
         self.rehash();
-        let member = before.filter(ViewEntry::is_member).map(|before| before.incarnation);
-        let former = member.filter(|it| *it != incarnation || state != MemberState::Member);
-        self.former.extend(former.map(|incarnation| (node, incarnation)));
-        self.add_removals(&[]);
         true
     }
 
@@ -298,17 +225,6 @@ impl MembershipView {
     pub(crate) fn raise_removed(&mut self, node: NodeId, incarnation: u64) -> bool {
         let entry = self.get(node).filter(|entry| entry.removed < incarnation).cloned();
         entry.is_some_and(|entry| self.put(ViewEntry { removed: incarnation, ..entry }))
-    }
-
-    /// Returns the entries of all members, and of the `others_max` former members with the latest
-    /// incarnations. The latter come without their addresses.
-    pub(crate) fn brief(&self, others_max: usize) -> Vec<ViewEntry> {
-        let (mut brief, mut others): (Vec<ViewEntry>, Vec<ViewEntry>) =
-            self.nodes.iter().cloned().partition(ViewEntry::is_member);
-        others.sort_unstable_by_key(|entry| std::cmp::Reverse(entry.incarnation));
-        let others = others.into_iter().take(others_max);
-        brief.extend(others.map(|entry| ViewEntry { address: String::new(), ..entry }));
-        brief
     }
 
     /// Hash of the membership and the slot map. It leaves out addresses and boot ids, which do not
@@ -389,24 +305,6 @@ mod tests {
                 "{order:?}"
             );
         }
-    }
-
-    /// A refusal carries the brief view, which has to fit in a handshake however many nodes there
-    /// ever were.
-    #[test]
-    fn a_brief_view_names_all_members_and_few_others() {
-        let mut view = MembershipView::default();
-        for node in 1..=5_000 {
-            let state = if node <= 50 { MemberState::Member } else { MemberState::Removed };
-            let entry = entry(node, u64::MAX - u64::from(node), state);
-            view.merge(&ViewEntry { address: "a".repeat(255), ..entry });
-        }
-        let brief = view.brief(1_000);
-        assert_eq!(brief.iter().filter(|entry| entry.is_member()).count(), 50);
-        let others: Vec<u32> = brief.iter().skip(50).map(|entry| entry.node.get()).collect();
-        assert_eq!(others, (51..=1_050).collect::<Vec<u32>>(), "the latest memories");
-        let bytes = postcard::to_stdvec(&brief).expect("bytes");
-        assert!(bytes.len() < crate::wire::handshake::HANDSHAKE_LIMIT_BYTES, "{}", bytes.len());
     }
 
     #[test]

@@ -1,23 +1,16 @@
 //! This node's batch log, which keeps the drained batches as long as a member may need them.
 
-mod as_of;
-
-pub(crate) use as_of::AsOf;
-
-use super::baselines::Baselines;
-use super::dropped_baselines::DroppedBaselines;
 use super::shared_batches::SharedBatches;
 use crate::timeline::Timeline;
 use crate::wire::EncodedFrame;
+use crate::wire::batch::BatchHead;
 use headcount_base::{MonoMs, Stamp};
-use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
-use std::ops::RangeInclusive;
 
 /// The time between two batches of which the log remembers when they were drained.
 const DROPPED_STEP_MS: u64 = 250;
 
-/// The number of baselines after which a call stops dropping batches that fit into the window.
+/// The number of deltas after which a call stops dropping batches that fit into the window.
 const DROPPED_AT_ONCE: usize = 8_192;
 
 /// What a batch log keeps of the batches that some member lacks.
@@ -31,10 +24,6 @@ pub(crate) struct WindowLimits {
     pub(crate) unsent_from_ms: MonoMs,
     /// No member will be sent the batches up to this one.
     pub(crate) useless_upto: u64,
-    /// The size of the baselines of dropped batches from which further ones are thinned.
-    pub(crate) thinned_from_bytes: u64,
-    /// The maximum number of keys and members that have such baselines.
-    pub(crate) notes: usize,
 }
 
 /// A drained batch that is still in the window.
@@ -43,15 +32,15 @@ struct RetainedBatch {
     seq: u64,
     /// The last drain that had finished when the batch was added; 0 in a new batch log.
     finished: u64,
-    /// Every local write up to this stamp is in this batch or an earlier one.
-    upto: Stamp,
+    /// No stamp in this batch or an earlier one is later than this one.
+    stamp: Stamp,
+    deltas: u32,
     drained_ms: MonoMs,
     /// The size of all earlier batches of this boot, as they are sent.
     offset: u64,
     frames: BatchFrames,
     /// The frames for nodes of other groups; `None` if they get the whole batch.
     remote: Option<BatchFrames>,
-    baselines: Baselines,
 }
 
 /// The frames in which a batch is sent.
@@ -87,32 +76,6 @@ impl BatchAudience {
     }
 }
 
-/// A prefix of a batch log that all members have confirmed at some time.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct ConfirmedPrefix {
-    seq: u64,
-    /// Every write up to this stamp is in batch `seq` or an earlier one.
-    upto: Stamp,
-}
-
-impl ConfirmedPrefix {
-    /// Returns a stamp up to which a peer has all writes, given that it has acknowledged batch
-    /// `held`. It is [`Stamp::NEVER`] if no such stamp is known.
-    pub(crate) fn upto(&self, held: u64) -> Stamp {
-        if self.is_within(held) { self.upto } else { Stamp::NEVER }
-    }
-
-    /// The last batch of this prefix.
-    pub(crate) fn last(&self) -> u64 {
-        self.seq
-    }
-
-    /// Whether a peer that has acknowledged batch `held` has all of this prefix.
-    pub(crate) fn is_within(&self, held: u64) -> bool {
-        held >= self.seq
-    }
-}
-
 /// The batches that a peer has not confirmed.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Unconfirmed {
@@ -126,8 +89,6 @@ pub(crate) struct Unconfirmed {
 /// The window of batches that members may still need.
 #[derive(Debug, Default)]
 pub(crate) struct BatchLog {
-    /// Number of the last batch that an earlier boot wrote.
-    before: u64,
     last: u64,
     /// The last batch of which any other node may have a part.
     sent: u64,
@@ -136,11 +97,11 @@ pub(crate) struct BatchLog {
     /// The same for the acknowledgements of other groups.
     awaited_remotely: u64,
     shared: SharedBatches,
-    confirmed: ConfirmedPrefix,
-    /// Of the batches that left the window before all members had them, an early one and the latest
-    /// one.
-    dropped_unconfirmed: [ConfirmedPrefix; 2],
-    /// When these batches were drained.
+    /// The last batch that was dropped because all members had it, and its stamp.
+    last_confirmed: Option<(u64, Stamp)>,
+    /// The last batch that was dropped although a member may have lacked it; 0 for none.
+    last_overflowed: u64,
+    /// When such batches were drained.
     dropped_times: Timeline,
     kept: VecDeque<RetainedBatch>,
     /// The offset of the next batch.
@@ -150,16 +111,14 @@ pub(crate) struct BatchLog {
     bytes: usize,
     /// Number of the last drain that has finished.
     finished: u64,
-    dropped_baselines: DroppedBaselines,
     /// Whether batches are left that no member will be sent, or that are beyond the window.
     has_excess: bool,
 }
 
 impl BatchLog {
     /// Creates a batch log that continues after batch `last` of an earlier boot.
-    pub(crate) fn after_batch(last: u64, confirmed: ConfirmedPrefix) -> BatchLog {
-        let shared = SharedBatches::after_batch(last);
-        BatchLog { before: last, last, confirmed, shared, ..BatchLog::default() }
+    pub(crate) fn after_batch(last: u64) -> BatchLog {
+        BatchLog { last, shared: SharedBatches::after_batch(last), ..BatchLog::default() }
     }
 
     /// Number of the last batch.
@@ -233,28 +192,20 @@ impl BatchLog {
         self.last_marked >= seq
     }
 
-    /// The prefix of this batch log that all members have confirmed.
-    pub(crate) fn confirmed(&self) -> ConfirmedPrefix {
-        self.confirmed
+    /// A stamp that no write in the batches up to `seq` exceeds, if one is known.
+    pub(super) fn stamp_at(&self, seq: u64) -> Option<Stamp> {
+        let dropped = self.last_confirmed.into_iter().chain([(0, Stamp::NEVER)]);
+        let mut known = dropped.chain(self.at(seq).map(|kept| (seq, kept.stamp)));
+        known.find(|(known, _)| *known == seq).map(|(_, stamp)| stamp)
     }
 
-    /// A stamp up to which the batches up to `seq` have all writes; [`Stamp::NEVER`] if none is
-    /// known.
-    pub(crate) fn stamp_at(&self, seq: u64) -> Stamp {
-        let noted =
-            self.at(seq).map(|kept| kept.upto).or_else(|| self.dropped_baselines.stamp_at(seq));
-        noted.unwrap_or(Stamp::NEVER).max(self.confirmed.upto(seq))
-    }
-
-    /// Appends batch number `last() + 1`. Every local write up to the stamp `upto` is in this batch
-    /// or an earlier one. The `remote` frames are for nodes of other groups, unless they get the
-    /// whole batch.
+    /// Appends batch number `last() + 1`. The `remote` frames are for nodes of other groups, unless
+    /// they get the whole batch.
     pub(super) fn push(
         &mut self,
         now_ms: MonoMs,
-        upto: Stamp,
+        &BatchHead { stamp, deltas, .. }: &BatchHead,
         (frames, remote): (BatchFrames, Option<BatchFrames>),
-        baselines: Baselines,
     ) {
         self.last += 1;
         let (seq, finished) = (self.last, self.finished);
@@ -267,11 +218,11 @@ impl BatchLog {
             seq,
             offset,
             finished,
-            upto,
+            stamp,
+            deltas,
             drained_ms: now_ms,
             frames,
             remote,
-            baselines,
         };
         self.bytes += kept.bytes();
         self.kept.push_back(kept);
@@ -297,32 +248,24 @@ impl BatchLog {
         self.at(seq)?.frames_for(reader).marks.clone()
     }
 
-    /// Drops the batches that all members have, and the oldest ones beyond the limits. Each
-    /// member's copy of this batch log ends within one of the ranges `possible_ends`.
-    pub(crate) fn trim(&mut self, possible_ends: &[RangeInclusive<u64>], limits: WindowLimits) {
-        let (before, mut noted) = (self.kept.len(), 0);
-        let all_have = possible_ends.iter().map(|ends| *ends.start()).min().unwrap_or(self.last);
+    /// Drops the batches up to `all_have`, which all members have, and the oldest ones beyond the
+    /// limits.
+    pub(crate) fn trim(&mut self, all_have: u64, limits: WindowLimits) {
+        let (before, mut dropped) = (self.kept.len(), 0);
         while let Some(front) = self.kept.front() {
             let had = front.seq <= all_have;
-            let is_useless = front.seq <= limits.useless_upto && noted < DROPPED_AT_ONCE;
+            let is_useless = front.seq <= limits.useless_upto && dropped < DROPPED_AT_ONCE;
             if !had && !is_useless && self.fits(front, limits) {
                 break;
             }
             let Some(front) = self.kept.pop_front() else { break };
             self.bytes -= front.bytes();
             self.shared.note_dropped(front.seq);
-            let prefix = ConfirmedPrefix { seq: front.seq, upto: front.upto };
             if had {
-                self.confirmed = self.confirmed.max(prefix);
+                self.last_confirmed = Some((front.seq, front.stamp));
             } else {
-                self.dropped_baselines.note(
-                    (front.seq, front.upto),
-                    &front.baselines,
-                    possible_ends,
-                    limits,
-                );
-                noted += 1 + front.baselines.len();
-                self.dropped_unconfirmed[1] = prefix;
+                dropped += 1 + front.deltas as usize;
+                self.last_overflowed = front.seq;
                 let noted = self.dropped_times.last();
                 if noted.is_none_or(|(_, at_ms)| front.drained_ms >= at_ms + DROPPED_STEP_MS) {
                     self.dropped_times.push(front.seq, front.drained_ms);
@@ -339,7 +282,6 @@ impl BatchLog {
         }
         self.has_excess =
             self.first_kept() <= limits.useless_upto.min(self.last) || self.bytes > limits.bytes;
-        self.dropped_baselines.discard_if_confirmed(all_have);
     }
 
     /// Whether the kept batches, of which `front` is the first, are within the window.
@@ -354,26 +296,12 @@ impl BatchLog {
 
     /// Whether [`BatchLog::trim`] has left memory for its next calls to free.
     pub(crate) fn is_freeing(&self) -> bool {
-        self.has_excess || self.dropped_baselines.is_freeing()
+        self.has_excess
     }
 
     /// The last batch that was dropped although a member may have lacked it; 0 for none.
     pub(crate) fn last_overflowed(&self) -> u64 {
-        self.dropped_unconfirmed[1].seq
-    }
-
-    /// The approximate size of the baselines of such batches.
-    pub(crate) fn notes_bytes(&self) -> usize {
-        self.dropped_baselines.bytes()
-    }
-
-    /// Records that all members hold the batch log up to batch `seq`, including batches that had
-    /// left the window and that they have pulled by anti-entropy.
-    pub(crate) fn note_held_by_all(&mut self, seq: u64) {
-        for prefix in self.dropped_unconfirmed.into_iter().filter(|prefix| prefix.is_within(seq)) {
-            self.confirmed = self.confirmed.max(prefix);
-            self.dropped_unconfirmed[0] = self.dropped_unconfirmed[1];
-        }
+        self.last_overflowed
     }
 
     /// Describes the batches after `seq`, for a peer that has confirmed only those up to `seq`.
@@ -383,7 +311,7 @@ impl BatchLog {
             times.upto(lacked).or(times.after(seq)).filter(|_| lacked < self.first_kept());
         Unconfirmed {
             batches: self.last.saturating_sub(seq),
-            deltas: self.later(seq).map(|kept| kept.baselines.len() as u64).sum(),
+            deltas: self.later(seq).map(|kept| u64::from(kept.deltas)).sum(),
             since_ms: dropped_ms.or(self.later(seq).next().map(|kept| kept.drained_ms)),
         }
     }
@@ -394,11 +322,6 @@ impl BatchLog {
             return self.finished;
         }
         self.at(seq + 1).map_or(0, |next| next.finished)
-    }
-
-    /// The last batch of an earlier boot. The batches up to it have no baselines.
-    pub(crate) fn before(&self) -> u64 {
-        self.before
     }
 
     /// The batches after `seq` that are still in the window.
@@ -421,7 +344,7 @@ impl RetainedBatch {
     /// Approximate size in memory.
     fn bytes(&self) -> usize {
         let remote = self.remote.as_ref().map_or(0, BatchFrames::bytes);
-        self.frames.bytes() + remote + self.baselines.heap_bytes() + size_of::<RetainedBatch>()
+        self.frames.bytes() + remote + size_of::<RetainedBatch>()
     }
 }
 

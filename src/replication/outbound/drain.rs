@@ -5,7 +5,6 @@
 //! get a batch for each reply.
 
 use super::Outbound;
-use super::baselines::Baselines;
 use crate::caller::Now;
 use crate::groups::Division;
 use crate::wire::batch::{BatchHead, DbKey, Deltas, parts, report_too_large};
@@ -38,7 +37,6 @@ pub(super) struct MarkedStates {
 #[derive(Debug)]
 pub(super) struct Draft {
     pub(crate) states: MarkedStates,
-    pub(crate) baselines: Baselines,
     /// The keys that this node's multi-key commands have changed.
     pub(crate) atomic_keys: Vec<DbKey>,
     /// The states that nodes of other groups need; `None` if they get the whole batch.
@@ -51,8 +49,6 @@ pub(super) struct BatchEnd {
     pub(super) epoch: u32,
     /// No stamp in the batch is later than this one.
     pub(super) stamp: Stamp,
-    /// Every write up to this stamp is in the batch or in an earlier one.
-    pub(super) upto: Stamp,
     pub(super) drained_ms: MonoMs,
 }
 
@@ -65,9 +61,9 @@ pub(super) struct OpenBatch {
 
 impl BatchContext<'_> {
     /// Ends a batch whose states have just been read.
-    pub(super) fn end(&self, upto: Stamp) -> BatchEnd {
+    pub(super) fn end(&self) -> BatchEnd {
         let stamp = self.keyspace.stamp(self.now.wall_ms.get());
-        BatchEnd { epoch: self.me.epoch, stamp, upto, drained_ms: self.now.mono_ms }
+        BatchEnd { epoch: self.me.epoch, stamp, drained_ms: self.now.mono_ms }
     }
 }
 
@@ -89,27 +85,21 @@ impl MarkedStates {
 }
 
 impl Draft {
-    /// Creates a draft that has these deltas, and neither baselines nor marks.
-    pub(crate) fn new(deltas: Deltas) -> Draft {
-        let (states, baselines) = (MarkedStates::new(deltas), Baselines::default());
-        Draft { states, baselines, atomic_keys: Vec::new(), remote: None }
-    }
-
     /// Creates a draft that also collects the states for other groups, if there is a `division`.
     pub(super) fn divided(deltas: Deltas, division: Option<&Division>, stamp: Stamp) -> Draft {
         let remote = division.map(|_| MarkedStates::new(Deltas::new(stamp)));
-        Draft { remote, ..Draft::new(deltas) }
+        Draft { states: MarkedStates::new(deltas), atomic_keys: Vec::new(), remote }
     }
 
     /// Adds the change of a key. A delta that is too large is added in parts, before each of which
-    /// `make_room` may replace the draft. The baseline goes with the last part.
+    /// `make_room` may replace the draft.
     fn add(
         &mut self,
         division: Option<&Division>,
         drained: Drained<'_>,
         mut make_room: impl FnMut(&mut Self),
     ) {
-        let Drained { db, name, delta, baseline, is_multi_key } = drained;
+        let Drained { db, name, delta, is_multi_key } = drained;
         let hops = is_multi_key.then_some(0);
         if !self.push(division, (db, name), delta, hops) {
             for part in parts(delta) {
@@ -121,9 +111,6 @@ impl Draft {
         }
         if is_multi_key {
             self.atomic_keys.push((db, Name::from_slice(name)));
-        }
-        if let Some(baseline) = baseline {
-            self.baselines.note(db, name, &baseline, delta);
         }
     }
 
@@ -147,7 +134,7 @@ impl Draft {
 
     fn heap_bytes(&self) -> usize {
         let states = self.remote.iter().chain([&self.states]);
-        states.map(|it| it.deltas.capacity_bytes()).sum::<usize>() + self.baselines.heap_bytes()
+        states.map(|it| it.deltas.capacity_bytes()).sum()
     }
 }
 
@@ -177,13 +164,13 @@ impl Outbound {
             false => (DrainTarget::Log, None),
         };
         let stamp = keyspace.stamp(now_ms.get());
-        let earlier = self.open.as_ref().map(|open| open.end.upto);
+        let was_open = self.open.is_some();
         let mut open = self.open.take().unwrap_or_else(|| {
             let draft = Draft::divided(self.buffers.begin(stamp), division, stamp);
-            Box::new(OpenBatch { draft, end: context.end(Stamp::NEVER) })
+            Box::new(OpenBatch { draft, end: context.end() })
         });
         let draft = &mut open.draft;
-        let (mut frames, mut has_changes, mut split) = (Vec::new(), earlier.is_some(), Vec::new());
+        let (mut frames, mut has_changes, mut split) = (Vec::new(), was_open, Vec::new());
         keyspace.drain(target, extent, &mut |drained| {
             has_changes = true;
             if !needs_states {
@@ -197,8 +184,7 @@ impl Outbound {
             let mut make_room = |draft: &mut Draft| {
                 if draft.states.deltas.bytes() >= BATCH_BYTES_MAX {
                     let next = Draft::divided(Deltas::new(stamp), division, stamp);
-                    frames
-                        .push(self.push(std::mem::replace(draft, next), context.end(Stamp::NEVER)));
+                    frames.push(self.push(std::mem::replace(draft, next), context.end()));
                 }
             };
             draft.add(division, drained, &mut make_room);
@@ -209,9 +195,7 @@ impl Outbound {
         }
         // The log needs even an empty batch: its number tells which states precede a deletion.
         if draft.states.deltas.count() > 0 || has_changes && target == DrainTarget::Log {
-            let is_whole = extent == DrainExtent::Whole;
-            let upto = if is_whole { stamp } else { earlier.unwrap_or(Stamp::NEVER) };
-            open.end = context.end(upto);
+            open.end = context.end();
             self.open = Some(open);
         }
         frames

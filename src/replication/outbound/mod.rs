@@ -1,31 +1,25 @@
 //! The outbound side of replication: the batches in which this node sends its own writes.
 //!
 //! A drain takes the changed keys out of the store, and appends them to the batch log as one batch.
-//! A batch stays there until all members have it, within a size limit. For each key it has a
-//! *baseline*, which is what this node had contributed before. From the baselines, a removed node
-//! can tell which of its writes the others lack (R8).
+//! A batch stays there until all members have it, within a size limit.
 
 mod atomic_writes;
-mod baselines;
 mod batch_log;
+mod contributions;
 mod drain;
-mod dropped_baselines;
 mod round_cost;
 mod shared_batches;
-mod thinning;
 
 use super::wire::batch::{BatchBuffers, BatchHead, DbKey, Deltas};
 use super::wire::message::KIND_BATCH;
-use super::wire::{EncodedFrame, Marked, Marks, VersionVector};
+use super::wire::{EncodedFrame, Marked, VersionVector};
 use atomic_writes::AtomicWrites;
 use batch_log::BatchFrames;
 use drain::{BatchEnd, Draft, MarkedStates, OpenBatch};
-use headcount_base::{Stamp, assert_rule};
-use std::ops::RangeInclusive;
+use headcount_base::assert_rule;
 
-pub(crate) use batch_log::{
-    AsOf, BatchAudience, BatchLog, ConfirmedPrefix, Unconfirmed, WindowLimits,
-};
+pub(crate) use batch_log::{BatchAudience, BatchLog, Unconfirmed, WindowLimits};
+pub(crate) use contributions::OwnCounts;
 pub(crate) use drain::BatchContext;
 pub(crate) use round_cost::is_round_cheaper;
 
@@ -58,10 +52,9 @@ impl Outbound {
         &self.atomic_writes
     }
 
-    /// Begins a new batch log, or continues that of an earlier boot after its batch `last`. All
-    /// members have the prefix `confirmed` of it.
-    pub(crate) fn restart(&mut self, last: u64, confirmed: ConfirmedPrefix) {
-        self.batch_log = BatchLog::after_batch(last, confirmed);
+    /// Begins a new batch log, or continues that of an earlier boot after its batch `last`.
+    pub(crate) fn restart(&mut self, last: u64) {
+        self.batch_log = BatchLog::after_batch(last);
     }
 
     /// Records that the batches up to `seq`, or states that contain them, were sent.
@@ -84,17 +77,9 @@ impl Outbound {
         self.batch_log.finish_drain(drain);
     }
 
-    /// Drops batches that are no longer needed; see [`BatchLog::trim`]. All members durably have
-    /// the batch log up to batch `all_hold`.
-    pub(crate) fn trim(
-        &mut self,
-        possible_ends: &[RangeInclusive<u64>],
-        all_hold: u64,
-        limits: WindowLimits,
-    ) {
-        // This comes first, so that the next batch to leave the window replaces the confirmed one.
-        self.batch_log.note_held_by_all(all_hold);
-        self.batch_log.trim(possible_ends, limits);
+    /// Drops batches that are no longer needed; see [`BatchLog::trim`].
+    pub(crate) fn trim(&mut self, all_have: u64, limits: WindowLimits) {
+        self.batch_log.trim(all_have, limits);
     }
 
     /// Discards the atomic writes of other nodes that all members have confirmed.
@@ -125,23 +110,11 @@ impl Outbound {
         std::mem::take(&mut self.has_limits)
     }
 
-    /// Appends a batch without baselines, and returns its frame. All of its states are marked as
-    /// written atomically.
-    pub(crate) fn append_atomic(
-        &mut self,
-        context: &BatchContext<'_>,
-        deltas: Deltas,
-    ) -> EncodedFrame {
-        let mut draft = Draft::new(deltas);
-        draft.states.marks = Marks::all(draft.states.deltas.count());
-        self.push(draft, context.end(Stamp::NEVER))
-    }
-
     /// Appends a batch without states, and returns its frame.
     pub(crate) fn append_empty(&mut self, context: &BatchContext<'_>) -> EncodedFrame {
         let stamp = context.keyspace.stamp(context.now.wall_ms.get());
         let draft = Draft::divided(Deltas::new(stamp), context.division, stamp);
-        self.push(draft, context.end(Stamp::NEVER))
+        self.push(draft, context.end())
     }
 
     fn next_head(&self, deltas: &Deltas, BatchEnd { epoch, stamp, .. }: BatchEnd) -> BatchHead {
@@ -151,8 +124,7 @@ impl Outbound {
     /// Appends a batch and returns its frame.
     fn push(&mut self, draft: Draft, end: BatchEnd) -> EncodedFrame {
         assert_rule!("R2", self.open.is_none(), "a batch overtakes the open one");
-        let Draft { states: MarkedStates { deltas, marks }, baselines, atomic_keys, remote } =
-            draft;
+        let Draft { states: MarkedStates { deltas, marks }, atomic_keys, remote } = draft;
         self.atomic_keys.extend(atomic_keys);
         let head = self.next_head(&deltas, end);
         let frame = self.buffers.encode(KIND_BATCH, deltas, &head);
@@ -166,7 +138,7 @@ impl Outbound {
             let batch = EncodedFrame::new(KIND_BATCH, deltas.finish(&head));
             BatchFrames { marks: marks.into_frame(head.seq), batch, is_empty: head.deltas == 0 }
         });
-        self.batch_log.push(end.drained_ms, end.upto, (frames, remote), baselines);
+        self.batch_log.push(end.drained_ms, &head, (frames, remote));
         self.appended += 1;
         frame
     }

@@ -21,6 +21,11 @@ impl PeerTable {
         self.dials.meet(address, |node| is_dialled(of_nodes, node))
     }
 
+    /// Dials a node that is not in the view, until the view says that it is no member.
+    pub(crate) fn dial_too(&mut self, address: &str, node: NodeId) {
+        self.dials.add_member(address, node);
+    }
+
     /// Undoes [`PeerTable::meet`]. The address is still dialled if a member announces it.
     pub(crate) fn unmeet(&mut self, address: &str) {
         let of_member = self.values().any(|peer| peer.address() == address);

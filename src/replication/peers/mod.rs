@@ -26,10 +26,7 @@ pub(crate) use peer::{ArrivedReport, PeerState, boots_digest};
 pub(crate) use regions::{Distance, SilenceLimits, Source};
 
 use super::caller::{ConnectionId, Now};
-use super::wire::message::Parted;
-use super::wire::{
-    EncodedFrame, HealthReport, Notice, PeerRefusal, Place, ProtocolVersion, ViewEntry,
-};
+use super::wire::{EncodedFrame, HealthReport, Notice, PeerRefusal, Place, ProtocolVersion};
 use dial_scheduler::DialScheduler;
 use headcount_base::{MonoMs, Name, NodeId, Replica};
 use std::collections::BTreeMap;
@@ -127,17 +124,6 @@ impl PeerTable {
     pub(crate) fn met(&self) -> Vec<(NodeId, u64)> {
         let connected = self.iter().filter(|(_, peer)| peer.incoming_id().is_some());
         connected.map(|(node, peer)| (*node, peer.boot_id().mark)).collect()
-    }
-
-    /// The `members` that have no connection to this node.
-    pub(crate) fn parted<'a>(&self, members: impl Iterator<Item = &'a ViewEntry>) -> Vec<Parted> {
-        let parted = members.filter_map(|entry| {
-            let peer = self.get(&entry.node)?;
-            let connection_number = peer.connection_number_of(entry.boot_id);
-            let parted = Parted { node: entry.node, mark: entry.boot_id.mark, connection_number };
-            peer.incoming_id().is_none().then_some(parted)
-        });
-        parted.collect()
     }
 
     /// Whether this node has a connection to the peer that no dial should replace.
@@ -269,7 +255,7 @@ impl PeerTable {
     pub(crate) fn start_from_scratch(&mut self) {
         for node in self.nodes() {
             let address = self.get(&node).map(|peer| peer.address().to_owned());
-            self.remove(node, "is disconnected, because this node has a new incarnation");
+            self.remove(node, "is disconnected, because this node starts empty");
             address.iter().for_each(|address| self.dials.add_member(address, node));
         }
     }
@@ -327,7 +313,7 @@ mod tests {
     use super::*;
     use crate::identity::ReplicaIdentity;
     use crate::settings::ReplicationSettings;
-    use crate::wire::ClientAddress;
+    use crate::wire::{ClientAddress, Lineage};
     use headcount_base::UnixMs;
 
     #[test]
@@ -335,7 +321,8 @@ mod tests {
         let mut peers = PeerTable::default();
         let boot = |peers: &mut PeerTable, node, mark| {
             let mut identity = ReplicaIdentity::new(ReplicationSettings::for_tests(node), mark);
-            let greeting = identity.greeting(ClientAddress::default(), Vec::new());
+            let greeting =
+                identity.greeting(ClientAddress::default(), Vec::new(), Lineage::default());
             peers.greeted(&greeting, Now::new(UnixMs::new(1), MonoMs::new(1)));
         };
         assert_eq!(peers.common_version(), ProtocolVersion::OLDEST);

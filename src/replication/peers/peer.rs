@@ -66,10 +66,8 @@ pub(crate) struct PeerState {
     incoming: Option<IncomingConnection>,
     /// Number of the latest connection that the peer has dialled in its current boot.
     connection_number: u64,
-    /// The incarnations that the peer has met, according to its greeting. They are kept until its
-    /// view arrives.
-    pub(crate) met: Vec<(NodeId, u64)>,
-    pub(crate) has_sent_view: bool,
+    /// The origins of the peer's data by its greeting, until this node has that data.
+    pub(crate) origins: Vec<u64>,
     position: PeerPosition,
     version_report: Option<ArrivedReport>,
     /// Upper bound of the peer's state at the first report of its current boot, or since
@@ -197,11 +195,6 @@ impl PeerState {
         self.boot_id != greeting.boot_id && self.kept > greeting.kept
     }
 
-    /// Number of the latest connection that a boot of the peer has dialled, 0 for none.
-    pub(crate) fn connection_number_of(&self, boot_id: BootId) -> u64 {
-        if self.boot_id == boot_id { self.connection_number } else { 0 }
-    }
-
     /// Whether the peer has dialled a later connection than the one of this greeting.
     pub(crate) fn has_later_connection_than(&self, greeting: &Greeting) -> bool {
         self.replica == Some(greeting.replica())
@@ -273,7 +266,7 @@ impl PeerState {
         let old =
             self.incoming.replace(IncomingConnection::new(connection, greeting.replica(), now));
         self.connection_number = greeting.connection_number;
-        self.met.clone_from(&greeting.met);
+        self.origins = greeting.origins();
         self.heard_ms = Some(now.mono_ms);
         self.sync.interrupt();
         old.map(|old| old.connection())
@@ -431,7 +424,7 @@ impl PeerState {
     }
 
     /// Adds the histories that a version report omits ([`VersionReport::complete`]).
-    pub(crate) fn complete(&mut self, report: &mut VersionReport, own: [&VersionVector; 2]) {
+    pub(crate) fn complete(&mut self, report: &mut VersionReport, own: &VersionVector) {
         self.incoming
             .iter_mut()
             .for_each(|connection| report.complete(&mut connection.histories, own));

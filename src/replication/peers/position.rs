@@ -2,7 +2,6 @@
 
 use crate::wire::message::Ack;
 use headcount_base::{assert_rule, is_planted};
-use std::ops::RangeInclusive;
 
 /// A peer's position in this node's batch log, as far as acknowledgements and sent frames tell.
 #[derive(Debug, Default)]
@@ -86,9 +85,14 @@ impl PeerPosition {
         self.durable.max(held)
     }
 
-    /// The ranges in which the peer's copy may end: at `held`, up to which it durably has the batch
-    /// log, or among the batches that were delivered and sent since.
-    pub(crate) fn possible_ends(&self, held: u64) -> [RangeInclusive<u64>; 2] {
-        [held..=held, self.delivered..=self.sent.max(self.delivered)]
+    /// The batch after which the peer may have to be sent batches again. `held` is the one up to
+    /// which it durably has the batch log.
+    pub(crate) fn needs_after(&self, held: u64) -> u64 {
+        held.min(self.delivered)
+    }
+
+    /// The last batch of which the peer may have a part.
+    pub(crate) fn reach(&self, held: u64) -> u64 {
+        held.max(self.delivered).max(self.sent)
     }
 }

@@ -29,8 +29,6 @@ pub(crate) struct Quorum {
     pub(crate) boot_fence_ms: MonoMs,
     /// The last drain that has to be on disk before something is confirmed.
     pub(crate) stored_by: u64,
-    /// The first drain after the directives were last set.
-    pub(crate) configured_drain: u64,
     /// When the next probe stops waiting for more clients.
     pub(crate) probe_ms: Option<MonoMs>,
     /// The drain that has to be on disk before this node lets a hand-over end. A restart would

@@ -12,7 +12,7 @@
 use super::catch_up::Estimator;
 use crate::caller::Now;
 use crate::wire::CatchUp;
-use headcount_base::MonoMs;
+use headcount_base::{MonoMs, NodeId};
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -34,6 +34,7 @@ pub struct Readiness {
     is_isolated: AtomicBool,
     catch_up: Mutex<Option<CatchUp>>,
     refusal: Mutex<Option<String>>,
+    garbage_waits_for: Mutex<Vec<NodeId>>,
 }
 
 impl Readiness {
@@ -51,6 +52,15 @@ impl Readiness {
     /// Whether this node is new, and has the data of no peer.
     pub fn is_isolated(&self) -> bool {
         self.is_isolated.load(Ordering::Relaxed)
+    }
+
+    /// The members for which more deleted and expired data waits than the budget allows.
+    pub fn garbage_waits_for(&self) -> Vec<NodeId> {
+        self.garbage_waits_for.lock().clone()
+    }
+
+    pub(crate) fn set_garbage_waits_for(&self, nodes: Vec<NodeId>) {
+        *self.garbage_waits_for.lock() = nodes;
     }
 
     /// Why a new node cannot join its cluster, and therefore refuses clients.

@@ -2,8 +2,10 @@
 
 mod counter_report;
 mod groups;
+mod standoff;
 
 pub use groups::GroupStatus;
+pub use standoff::Standoff;
 
 use super::groups::SlotMap;
 use super::roster::Roster;
@@ -133,16 +135,16 @@ pub struct Status {
     pub is_only_source: bool,
     /// Whether this node receives nothing, because too much waits for its disk.
     pub waits_for_disk: bool,
-    /// The members that have to be back before this node can rejoin after its removal.
-    pub awaited: Vec<NodeId>,
+    /// Why this node stays out of the cluster, if it does.
+    pub standoff: Option<Standoff>,
+    /// When this boot has given up its keys, because it was removed or they were old.
+    pub gave_up_ms: Option<UnixMs>,
     /// Whether all members hold this node's membership view.
     pub view_agreed: bool,
     /// Number of batches that were drained so far.
     pub stream_batches: u64,
     /// Bytes of batches that are kept for peers that lag.
     pub window_bytes: u64,
-    /// Number of keys with undelivered writes that this node has yet to merge after its removal.
-    pub keys_in_doubt: u64,
     /// Number of keys that were changed here and are not drained yet.
     pub keys_waiting: u64,
     /// Number of keys with tombstones that not all members have confirmed.

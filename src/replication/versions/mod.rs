@@ -9,9 +9,9 @@ pub(crate) use ended_logs::EndedBatchLogs;
 pub(crate) use inbound::Inbound;
 pub(crate) use reports::VersionReports;
 
-use super::wire::{KnownBatchLog, VersionVector, vector};
+use super::wire::{VersionVector, vector};
 use headcount_base::{NodeId, Replica, is_planted};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// Lower and upper bounds of what this node has of each batch log.
 #[derive(Debug, Default)]
@@ -23,12 +23,6 @@ pub(crate) struct Versions {
     /// Upper bound of this node's state: it contains nothing of later batches of any batch log.
     may: VersionVector,
     inbound: BTreeMap<Replica, Inbound>,
-    /// For each batch log of a former member, the batch up to which this node held it when it
-    /// learned that the log had ended.
-    ends: VersionVector,
-    /// The removed nodes whose refusal has named fewer batches as held than had arrived. They bring
-    /// the others again, even if these have become durable since.
-    resending: BTreeSet<NodeId>,
     /// The batches whose multi-key commands other nodes have forwarded to this one.
     forwarded: VersionVector,
 }
@@ -39,9 +33,8 @@ impl Versions {
         holds: VersionVector,
         may: VersionVector,
         inbound: BTreeMap<Replica, Inbound>,
-        ends: VersionVector,
     ) -> Versions {
-        Versions { durable: holds.clone(), holds, may, inbound, ends, ..Versions::default() }
+        Versions { durable: holds.clone(), holds, may, inbound, ..Versions::default() }
     }
 
     /// What this node has in memory.
@@ -78,11 +71,6 @@ impl Versions {
     /// The last batch that was merged from a replica.
     pub(crate) fn delivered(&self, batch_log: Replica) -> u64 {
         self.inbound.get(&batch_log).map_or(0, Inbound::delivered)
-    }
-
-    /// How far this node held the batch logs of former members when they ended.
-    pub(crate) fn ends(&self) -> &VersionVector {
-        &self.ends
     }
 
     /// The batches whose multi-key commands this node has, or will get only key by key.
@@ -171,7 +159,7 @@ impl Versions {
     /// Moves the entries of all but the `active` replicas to the histories of the vectors.
     pub(crate) fn settle(&mut self, active: &[Replica]) {
         self.holds.settle(active);
-        for vector in [&mut self.may, &mut self.durable, &mut self.ends, &mut self.forwarded] {
+        for vector in [&mut self.may, &mut self.durable, &mut self.forwarded] {
             vector.settle(active);
             vector.share_history_of(&self.holds);
         }
@@ -186,42 +174,5 @@ impl Versions {
     /// Records what would survive a crash.
     pub(crate) fn persisted(&mut self, holds: VersionVector) {
         self.durable = holds;
-    }
-
-    /// Records how much this node holds of each batch log of a node that has ceased to be a member.
-    pub(crate) fn note_ends_of(&mut self, node: NodeId) {
-        let batch_logs = self.may.keys().copied().filter(|batch_log| batch_log.node_id() == node);
-        batch_logs
-            .collect::<Vec<_>>()
-            .into_iter()
-            .for_each(|batch_log| self.note_end_of(batch_log));
-    }
-
-    /// Records how much this node holds of a former member's batch log, unless that is recorded
-    /// already. The former member brings the rest if it rejoins.
-    pub(crate) fn note_end_of(&mut self, batch_log: Replica) {
-        let held = self.held(batch_log);
-        if self.ends.get(&batch_log).is_none() {
-            vector::raise(&mut self.ends, batch_log, held);
-        }
-    }
-
-    /// Records how much another node held of a batch log when it ended.
-    pub(crate) fn learn_end(&mut self, batch_log: Replica, held: u64) {
-        vector::raise(&mut self.ends, batch_log, held);
-    }
-
-    /// Discards the ends of a node's batch logs when the node is a member again. It has rejoined as
-    /// another incarnation, so nobody will ask for them.
-    pub(crate) fn discard_ends(&mut self, node: NodeId) {
-        self.ends.retain(|batch_log, _| batch_log.node_id() != node);
-        self.resending.remove(&node);
-    }
-
-    /// Records what a refusal has told a removed node of its batch logs.
-    pub(crate) fn note_refused(&mut self, node: NodeId, batch_logs: &[KnownBatchLog]) {
-        if batch_logs.iter().any(|known| known.held < known.upto) {
-            self.resending.insert(node);
-        }
     }
 }

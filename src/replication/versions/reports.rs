@@ -5,9 +5,9 @@ use crate::garbage::Confirmations;
 use crate::identity::ReplicaIdentity;
 use crate::members::MembershipView;
 use crate::peers::{ArrivedReport, PeerState, PeerTable, boots_digest};
+use crate::wire::VersionVector;
 use crate::wire::message::{MoveProgress, VersionReport};
 use crate::wire::vector::{covers, join};
-use crate::wire::{BootId, MemberState, VersionVector};
 use headcount_base::{MonoMs, NodeId, Replica, UnixMs, is_planted};
 use std::collections::BTreeMap;
 
@@ -74,33 +74,6 @@ impl<'a> VersionReports<'a> {
         self.of(node).is_some_and(|it| it.view == view && it.move_progress >= progress)
     }
 
-    /// Returns the members that no other member can reach. Returns `None` unless all remaining
-    /// members are [settled](Self::settled) and none is connected with `node`, whose incarnation is
-    /// being refused.
-    pub(crate) fn away_without(&self, node: NodeId) -> Option<Vec<NodeId>> {
-        let view = self.view.hash();
-        let is_here = |other: &NodeId| self.peers.get(other).is_some_and(PeerState::is_connected);
-        let others = self.others().filter(|other| *other != node);
-        let (here, away): (Vec<NodeId>, Vec<NodeId>) = others.partition(is_here);
-        let boot_mark_of = |other| match other == node || away.contains(&other) {
-            true => None,
-            false => self.boot_mark_of(other),
-        };
-        let is_over = self.peers.get(&node).is_none_or(|peer| peer.incoming_id().is_none());
-        let agrees = |other| self.of(other).is_some_and(|report| report.view == view);
-        let is_settled = is_over
-            && here.iter().all(|other| agrees(*other) && self.has_met(*other, boot_mark_of));
-        is_settled.then_some(away)
-    }
-
-    /// The number of the last connection that a boot of `node` has dialled to the member `to`, if
-    /// that member has reported it.
-    pub(crate) fn last_connection(&self, node: NodeId, boot_id: BootId, to: NodeId) -> Option<u64> {
-        let parted = &self.of(to)?.parted;
-        let known = parted.iter().find(|parted| parted.node == node && parted.mark == boot_id.mark);
-        known.map(|parted| parted.connection_number)
-    }
-
     fn others(&self) -> impl Iterator<Item = NodeId> {
         self.view.others().map(|entry| entry.node)
     }
@@ -132,21 +105,6 @@ impl<'a> VersionReports<'a> {
         let mut upto = self.versions.may().clone();
         self.members().flatten().for_each(|arrived| join(&mut upto, &arrived.ahead));
         upto
-    }
-
-    /// Returns the batch up to which some member durably held a batch log when it ended, before its
-    /// gaps were closed (R7). No tombstone of a later batch can have been collected. Members of
-    /// other groups count as holding nothing, because they get batches without the keys. Returns
-    /// `None` if the position is no longer known, because the writer has rejoined since.
-    pub(crate) fn held_at_end(&self, batch_log: Replica) -> Option<u64> {
-        let reported = self.others().filter_map(|node| Some((node, self.of(node)?)));
-        let reported = reported.map(|(node, report)| (node, &report.ends, &report.holds));
-        let own = (self.identity.settings().node, self.versions.ends(), self.certain());
-        let held = |(node, ends, durable): (NodeId, &VersionVector, &VersionVector)| {
-            let held = *ends.get(&batch_log)?.min(durable.get(&batch_log).unwrap_or(&0));
-            Some(if self.view.are_in_one_group(node, batch_log.node_id()) { held } else { 0 })
-        };
-        reported.chain([own]).filter_map(held).max()
     }
 
     /// Whether a batch log has ended, because its node is not a member or writes in another epoch.
@@ -243,21 +201,6 @@ impl Confirmations for VersionReports<'_> {
             _ => UnixMs::ZERO,
         };
         self.others().map(passed_ms).min().unwrap_or(UnixMs::NEVER)
-    }
-
-    fn partly_delivered(&self) -> Vec<NodeId> {
-        let view = self.view;
-        // A node whose group has no members rejoins with all its data.
-        let is_meant = |it: &&Replica| {
-            view.get(it.node_id()).is_some_and(|entry| entry.state == MemberState::Removed)
-                && (self.held_at_end(**it).is_some_and(|held| held < self.furthest(**it))
-                    || self.versions.resending.contains(&it.node_id()))
-                && view.members().any(|member| view.are_in_one_group(member.node, it.node_id()))
-        };
-        let mut nodes: Vec<NodeId> =
-            self.versions.may().keys().filter(is_meant).map(|it| it.node_id()).collect();
-        nodes.dedup();
-        nodes
     }
 
     fn reports(&self) -> impl Iterator<Item = Option<&VersionReport>> {

@@ -2,6 +2,7 @@
 
 use headcount_base::NodeId;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// The part of a version report that folding and the removal of members need.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -16,17 +17,13 @@ pub(crate) struct DepartureReport {
 /// What all members learn from each other, and store. `members::departures` has the rules.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Departures {
-    /// The last few removals, the latest first.
-    pub(crate) removals: Vec<Removal>,
+    /// Only 0.5.0 sends and stores any.
+    removals: Vec<(u64, NodeId, Vec<u32>)>,
     pub(crate) electorate: Electorate,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Removal {
-    pub(crate) number: u64,
-    pub(crate) node: NodeId,
-    /// The epochs of which the node may have undelivered writes; empty if that is not known.
-    pub(crate) epochs: Vec<u32>,
+    /// For how many minutes each displaced member has been so while the cluster ran. Reports and
+    /// records have this field at their ends.
+    #[serde(skip)]
+    pub(crate) displaced_minutes: BTreeMap<NodeId, u32>,
 }
 
 /// Whose majority may remove members. Of two electorates the greater one wins.

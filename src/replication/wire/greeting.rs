@@ -1,5 +1,6 @@
 //! The handshake messages: the identity of a node, and the reason for refusing a connection.
 
+use super::lineage::{Lineage, Verdict};
 use super::member::{BootId, ViewEntry};
 use headcount_base::{NodeId, Replica};
 use serde::{Deserialize, Serialize};
@@ -11,14 +12,13 @@ pub struct Greeting {
     pub node: NodeId,
     /// The epoch that the node writes in.
     pub epoch: u32,
-    /// Other epochs that the node has written in during its current incarnation.
+    /// Only 0.5.0 uses this list, `is_outdated` and `met`.
     pub epochs: Vec<u32>,
     /// Identifies the node's state. A node that has lost its state gets a later incarnation.
     pub incarnation: u64,
     pub boot_id: BootId,
     /// How many record groups were durable when this boot began. This number only rises.
     pub kept: u64,
-    /// Whether the node knows that its disk is an old copy. It then has to be removed, and rejoin.
     pub is_outdated: bool,
     /// Where peers dial the node: `host:port`.
     pub address: String,
@@ -28,11 +28,31 @@ pub struct Greeting {
     pub connection_number: u64,
     /// Number of databases, which has to be the same on all nodes.
     pub databases: u16,
-    /// The incarnations of other nodes that this node has met, as pairs of node id and incarnation.
+    /// The members by the node's view, each with its incarnation.
     pub met: Vec<(NodeId, u64)>,
+    /// `None` from 0.5.0. The handshake appends it to the message that has the greeting.
+    #[serde(skip)]
+    pub lineage: Option<Lineage>,
 }
 
 impl Greeting {
+    /// The node's entry in the membership view.
+    pub(crate) fn entry(&self) -> ViewEntry {
+        ViewEntry {
+            boot_id: self.boot_id,
+            ..ViewEntry::member(self.node, self.incarnation, &self.address)
+        }
+    }
+
+    /// The origins of the node's data (see [`Lineage`]). That of 0.5.0 is taken to come from all
+    /// members.
+    pub(crate) fn origins(&self) -> Vec<u64> {
+        match &self.lineage {
+            Some(lineage) => lineage.origins.clone(),
+            None => self.met.iter().map(|it| it.1).chain([self.incarnation]).collect(),
+        }
+    }
+
     pub(crate) fn replica(&self) -> Replica {
         self.node.in_epoch(self.epoch)
     }
@@ -84,19 +104,15 @@ pub enum PeerRefusal {
     Databases { dialler: u16, acceptor: u16 },
     #[error("there is a newer connection of the same node")]
     Superseded,
-    #[error("it was removed from the cluster (node-forget-after, CLUSTER FORGET)")]
-    Removed(Box<RemovalNotice>),
+    /// Only 0.5.0 sends this refusal, `Outdated` and `Awaiting`. What follows them is not read.
+    #[error("it was removed from the cluster, and joins again once all nodes are upgraded")]
+    Removed,
     #[error("the node that was dialled is still starting")]
     NotReady,
-    #[error(
-        "the data in the `dir` of the node that connects is out of date: others have met it with later data"
-    )]
+    #[error("it has old data in its `dir`, and joins again once all nodes are upgraded")]
     Outdated,
-    #[error(
-        "it was removed from the cluster (node-forget-after, CLUSTER FORGET), and {}, which may have more of its writes, is away",
-        .0.names()
-    )]
-    Awaiting(Box<Awaiting>),
+    #[error("it was removed from the cluster, and joins again once all nodes are upgraded")]
+    Awaiting,
     #[error(
         "it has come and gone without catching up, and is admitted once it has run for longer (cluster-garbage-budget)"
     )]
@@ -110,61 +126,6 @@ pub enum PeerRefusal {
          them with this release"
     )]
     TooOld(NodeId),
-}
-
-/// The answer to a removed node while members are away. `refusal` ignores these members. The node
-/// waits if it needs the data of one of them.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Awaiting {
-    pub(crate) refusal: RemovalNotice,
-    pub(crate) away: Vec<Away>,
-}
-
-impl Awaiting {
-    /// The ids of the members that are away.
-    fn names(&self) -> String {
-        let names: Vec<String> =
-            self.away.iter().map(|away| format!("{:08x}", away.node)).collect();
-        names.join(", ")
-    }
-}
-
-/// A member that no other member can reach.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Away {
-    pub(crate) node: NodeId,
-    /// The member's latest boot.
-    pub(crate) boot_id: BootId,
-    /// Number of the last connection that the refused node had dialled to the member when the
-    /// member sent its last version report. That connection had ended. `None` if it is not known.
-    pub(crate) last_connection: Option<u64>,
-}
-
-/// What the members have of a batch log whose incarnation was removed.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct KnownBatchLog {
-    pub epoch: u32,
-    /// The batch up to which some member had the whole batch log when the incarnation was removed.
-    pub held: u64,
-    /// The last batch of which any member has a part.
-    pub upto: u64,
-}
-
-/// The refusal of a node whose incarnation is no longer a member, or must not become one. The node
-/// may rejoin as a new incarnation.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RemovalNotice {
-    /// The node that refuses.
-    pub by: NodeId,
-    /// The incarnation that was refused.
-    pub incarnation: u64,
-    /// The latest known incarnation of the refused node.
-    pub latest: u64,
-    /// Whether all members have agreed that the incarnation is removed, and the refusing node has
-    /// everything that they had of its batch logs.
-    pub settled: bool,
-    /// What the members have of the batch logs of the refused node.
-    pub batch_logs: Vec<KnownBatchLog>,
-    /// The membership view of the refusing node.
-    pub members: Vec<ViewEntry>,
+    #[error("{0}")]
+    Verdict(Box<Verdict>),
 }

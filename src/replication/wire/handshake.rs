@@ -20,6 +20,9 @@
 //! | or dialler | Tunnel | the ids of the dialler, its boot and the target, authenticated |
 //! | acceptor | Admitted | nothing, authenticated. What the dialler has asked for follows |
 //!
+//! A nonce ends with a mark. If the other side's nonce does, the sender's lineage
+//! follows its greeting. 0.5.0 would refuse these bytes, and any others in a Hello or Challenge.
+//!
 //! An authenticated message carries an HMAC-SHA-256, keyed by `cluster-secret`, over the frame's
 //! kind, both nonces and the message. So a proof cannot be replayed on another connection or by the
 //! other side.
@@ -31,12 +34,14 @@
 //! has to be long (see [`is_short`]). The handshake does not encrypt the connection, and does not
 //! protect it from an attacker who can change the traffic.
 
+mod authenticator;
+
 use super::frame::{EncodedFrame, PeerFrame};
 use super::greeting::{Greeting, PeerRefusal, Resume};
+use super::lineage::Lineage;
+use authenticator::{Authenticator, marked, read_lineage, unproven};
 use headcount_base::NodeId;
-use hmac::{Hmac, KeyInit, Mac};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
-use sha2::{Digest, Sha256};
 
 /// Maximum length of a handshake message, which may name all nodes of the cluster.
 pub const HANDSHAKE_LIMIT_BYTES: usize = 64 << 10;
@@ -46,8 +51,6 @@ pub type Nonce = [u8; 32];
 
 /// Version of the handshake, which all releases share. The notice has the protocol version.
 const VERSION: u32 = 2;
-/// Length of an HMAC-SHA-256.
-const PROOF_BYTES: usize = 32;
 /// Minimum length at which a secret of random letters and digits withstands a brute-force search.
 const SECRET_BYTES_MIN: usize = 16;
 
@@ -87,12 +90,21 @@ struct Welcome {
 pub trait DialPurpose: Serialize {
     /// The kind of the frame with the proof.
     fn kind(&self) -> u8;
+
+    /// What follows in the proof, if the acceptor reads it.
+    fn lineage(&self) -> Option<&Lineage> {
+        None
+    }
 }
 
 /// The dialler sends its batch log, as a peer.
 impl DialPurpose for Greeting {
     fn kind(&self) -> u8 {
         kind::PROOF
+    }
+
+    fn lineage(&self) -> Option<&Lineage> {
+        self.lineage.as_ref()
     }
 }
 
@@ -165,7 +177,7 @@ pub struct Proven {
 impl<P: DialPurpose> HandshakeClient<P> {
     /// Starts a handshake as the dialler. `nonce` has to be random and used for nothing else.
     pub fn new(secret: &[u8], nonce: Nonce, purpose: P) -> HandshakeClient<P> {
-        HandshakeClient { secret: secret.to_vec(), nonce, purpose }
+        HandshakeClient { secret: secret.to_vec(), nonce: marked(nonce), purpose }
     }
 
     /// Returns the first frame to send.
@@ -191,7 +203,8 @@ impl<P: DialPurpose> HandshakeClient<P> {
         }
         let acceptor = read_opening(kind::CHALLENGE, frame)?;
         let exchange = Authenticator { secret: self.secret, dialler: self.nonce, acceptor };
-        let proof = exchange.prove(self.purpose.kind(), &self.purpose);
+        let lineage = self.purpose.lineage();
+        let proof = exchange.prove_with(self.purpose.kind(), &self.purpose, lineage);
         Ok((Challenged(exchange), proof))
     }
 }
@@ -218,20 +231,20 @@ impl Challenged {
     /// the secrets differ.
     pub fn answered(self, frame: &PeerFrame) -> Result<(Greeting, Resume), HandshakeError> {
         if frame.kind == kind::REFUSAL {
-            return Err(match self.0.verify(kind::REFUSAL, frame) {
-                Ok(refusal) => HandshakeError::Refused(refusal),
+            return Err(match self.0.verify_start(kind::REFUSAL, frame) {
+                Ok((refusal, _)) => HandshakeError::Refused(refusal),
                 Err(error) => error,
             });
         }
-        let Welcome { greeting, resume } = self.0.verify(kind::WELCOME, frame)?;
-        Ok((greeting, resume))
+        let (Welcome { greeting, resume }, rest) = self.0.verify_start(kind::WELCOME, frame)?;
+        Ok((Greeting { lineage: read_lineage(rest)?, ..greeting }, resume))
     }
 }
 
 impl HandshakeServer {
     /// Starts a handshake as the acceptor. `nonce` has to be random and used for nothing else.
     pub fn new(secret: &[u8], nonce: Nonce) -> HandshakeServer {
-        HandshakeServer { secret: secret.to_vec(), nonce }
+        HandshakeServer { secret: secret.to_vec(), nonce: marked(nonce) }
     }
 
     /// Answers the dialler's hello with a challenge.
@@ -299,11 +312,7 @@ impl Greeted {
     }
 
     fn verify<T: DeserializeOwned>(&self, kind: u8, frame: &PeerFrame) -> Result<T, Rejected> {
-        self.0.verify(kind, frame).map_err(|error| {
-            let is_secret = error == HandshakeError::Secret;
-            let reply = is_secret.then(|| unproven(kind::REFUSAL, &PeerRefusal::Secret));
-            Rejected { error, reply }
-        })
+        self.0.verify(kind, frame).map_err(Rejected::of_proof)
     }
 
     /// Verifies the dialler's proof.
@@ -312,8 +321,8 @@ impl Greeted {
     /// The proof is invalid. The caller sends the reply, if there is one, closes the connection and
     /// logs the error.
     pub fn proven(self, frame: &PeerFrame) -> Result<Proven, Rejected> {
-        let peer = self.verify(kind::PROOF, frame)?;
-        Ok(Proven { exchange: self.0, peer })
+        let (peer, rest) = self.0.verify_start(kind::PROOF, frame).map_err(Rejected::of_proof)?;
+        Ok(Proven { exchange: self.0, peer: Greeting { lineage: read_lineage(rest)?, ..peer } })
     }
 }
 
@@ -324,8 +333,9 @@ impl Proven {
     }
 
     /// Accepts the dialler, whose batch log then continues after the batch that `resume` names.
-    pub fn welcome(&self, greeting: Greeting, resume: Resume) -> EncodedFrame {
-        self.exchange.prove(kind::WELCOME, &Welcome { greeting, resume })
+    pub fn welcome(&self, mut greeting: Greeting, resume: Resume) -> EncodedFrame {
+        let lineage = greeting.lineage.take();
+        self.exchange.prove_with(kind::WELCOME, &Welcome { greeting, resume }, lineage.as_ref())
     }
 
     /// Refuses the dialler.
@@ -348,56 +358,17 @@ pub struct Rejected {
     pub reply: Option<EncodedFrame>,
 }
 
+impl Rejected {
+    /// Rejects a proof that could not be verified.
+    fn of_proof(error: HandshakeError) -> Rejected {
+        let is_secret = error == HandshakeError::Secret;
+        Rejected { error, reply: is_secret.then(|| unproven(kind::REFUSAL, &PeerRefusal::Secret)) }
+    }
+}
+
 impl From<HandshakeError> for Rejected {
     fn from(error: HandshakeError) -> Rejected {
         Rejected { error, reply: None }
-    }
-}
-
-/// The secret and the nonces that authenticate the messages of one connection.
-struct Authenticator {
-    secret: Vec<u8>,
-    dialler: Nonce,
-    acceptor: Nonce,
-}
-
-impl Authenticator {
-    /// Builds an authenticated frame: the HMAC, then the message.
-    fn prove(&self, kind: u8, message: &impl Serialize) -> EncodedFrame {
-        let message = to_bytes(message);
-        let proof = self.mac(kind, &message).finalize().into_bytes();
-        EncodedFrame::new(kind, [&proof[..], &message].concat())
-    }
-
-    /// Reads a frame that the other side has built by [`Authenticator::prove`].
-    fn verify<T: DeserializeOwned>(
-        &self,
-        kind: u8,
-        frame: &PeerFrame,
-    ) -> Result<T, HandshakeError> {
-        if frame.kind != kind {
-            return Err(HandshakeError::Malformed);
-        }
-        let parts = frame.payload.split_at_checked(PROOF_BYTES);
-        let (proof, message) = parts.ok_or(HandshakeError::Malformed)?;
-        // `verify_slice` compares in constant time.
-        let checked = self.mac(kind, message).verify_slice(proof);
-        checked.map_err(|_| HandshakeError::Secret)?;
-        from_bytes(message)
-    }
-
-    /// Computes the HMAC of a message. It includes the frame's kind, which differs between the two
-    /// sides.
-    fn mac(&self, kind: u8, message: &[u8]) -> Hmac<Sha256> {
-        // The key has the length of a SHA-256 block, whatever the length of the secret.
-        let mut key = [0; 64];
-        key[..32].copy_from_slice(&Sha256::digest(&self.secret));
-        let mac = Hmac::new(&key.into());
-        let mac = mac.chain_update(b"headcount peer").chain_update(VERSION.to_le_bytes());
-        mac.chain_update([kind])
-            .chain_update(self.dialler)
-            .chain_update(self.acceptor)
-            .chain_update(message)
     }
 }
 
@@ -405,12 +376,6 @@ impl Authenticator {
 /// proof.
 pub fn is_short(secret: &str) -> bool {
     secret.len() < SECRET_BYTES_MIN
-}
-
-/// Builds a message with zeros in place of the HMAC. No dialler takes such a message for authentic,
-/// and every dialler concludes from it that the secrets differ.
-fn unproven(kind: u8, message: &impl Serialize) -> EncodedFrame {
-    EncodedFrame::new(kind, [&[0; PROOF_BYTES][..], &to_bytes(message)].concat())
 }
 
 /// Builds a Hello or Challenge frame.

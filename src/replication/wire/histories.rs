@@ -58,8 +58,8 @@ impl VersionReport {
     }
 
     /// Completes a report that has arrived. `known` are the histories of its connection, which
-    /// share their memory with equal ones among this node's `own` vectors.
-    pub(crate) fn complete(&mut self, known: &mut Histories, own: [&VersionVector; 2]) {
+    /// share their memory with an equal one in this node's `own` vector.
+    pub(crate) fn complete(&mut self, known: &mut Histories, own: &VersionVector) {
         match std::mem::take(&mut self.omitted) {
             OmittedHistories::None => return,
             OmittedHistories::New(histories) => *known = *histories,
@@ -67,7 +67,7 @@ impl VersionReport {
         }
         for (vector, history) in self.vectors().into_iter().zip(known) {
             history.settle(&[]);
-            own.iter().for_each(|own| history.share_history_of(own));
+            history.share_history_of(own);
             vector::join(vector, history);
         }
     }

@@ -1,6 +1,6 @@
 //! What nodes tell each other about the members of the cluster.
 
-use headcount_base::{NodeId, is_planted};
+use headcount_base::NodeId;
 use serde::{Deserialize, Serialize};
 
 /// Identifies one boot of a node: the life of one process.
@@ -19,9 +19,6 @@ impl BootId {
     /// Whether this boot started from an older disk than the one that `known`, a boot of the same
     /// incarnation, has left behind.
     pub(crate) fn is_outdated_by(&self, known: BootId) -> bool {
-        if is_planted!(RunNotAsked) {
-            return false;
-        }
         self.start < known.start || self.start == known.start && self.mark != known.mark
     }
 }
@@ -32,7 +29,7 @@ pub enum MemberState {
     Member,
     /// The node has left the cluster by itself.
     Left,
-    /// The node was away for too long, or an operator has removed it.
+    /// The other members have removed the node.
     Removed,
 }
 
@@ -42,8 +39,7 @@ pub struct ViewEntry {
     pub node: NodeId,
     pub(crate) incarnation: u64,
     pub state: MemberState,
-    /// The latest incarnation of the node that was removed, 0 for none. The node may have written
-    /// again what that incarnation had contributed.
+    /// The latest incarnation of the node that was removed, 0 for none.
     pub(crate) removed: u64,
     /// The latest boot of the node that any member has met.
     pub(crate) boot_id: BootId,
@@ -64,11 +60,6 @@ impl ViewEntry {
 
     pub(crate) fn is_member(&self) -> bool {
         self.state == MemberState::Member
-    }
-
-    /// Whether a member has had a connection with this incarnation, rather than only refused it.
-    pub(crate) fn was_connected(&self) -> bool {
-        self.boot_id != BootId::default()
     }
 
     /// Returns this entry with its current incarnation removed.

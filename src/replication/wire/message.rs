@@ -12,6 +12,7 @@ use super::vector::VersionVector;
 use headcount_base::{NodeId, Replica, UnixMs};
 use serde::{Deserialize, Deserializer, Serialize};
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 /// Frame kind: a [`ControlMessage`]. The handshake has kinds of its own (`handshake`).
 pub const KIND_CONTROL: u8 = 1;
@@ -39,7 +40,7 @@ pub enum ControlMessage {
     Gossip(Vec<u8>),
     Ask(SyncRequest),
     Answer(SyncResponse),
-    /// The sender is about to leave the cluster, and will not rejoin.
+    /// The sender is about to leave the cluster for good.
     Leaving,
 }
 
@@ -107,8 +108,7 @@ pub struct VersionReport {
     /// Upper bound of the sender's state, for those batch logs of which it may have more than
     /// `holds`.
     pub(crate) may: VersionVector,
-    /// For each batch log of a former member, how much the sender held when it learned that the log
-    /// had ended.
+    /// Only 0.5.0 uses this vector and `parted`.
     pub(crate) ends: VersionVector,
     /// Every incarnation within this vector that had expired by `swept_ms` is causally stable on
     /// the sender (see `collector`).
@@ -122,8 +122,7 @@ pub struct VersionReport {
     pub(crate) kept: u64,
     /// The peers that have a connection to the sender, each with the random mark of its boot.
     pub(crate) met: Vec<(NodeId, u64)>,
-    /// The members that have no connection to the sender.
-    pub(crate) parted: Vec<Parted>,
+    pub(crate) parted: Vec<(NodeId, u64, u64)>,
     /// The sender's progress in the current step of the move protocol, under the same view.
     pub move_progress: MoveProgress,
     /// When the sender's group started without any data; `None` if the group may have earlier data.
@@ -146,6 +145,8 @@ pub struct VersionReport {
     pub(crate) omitted: OmittedHistories,
     /// The writers of the repeated commands of ONCE that the sender remembers. They are not folded.
     pub(crate) retried_writers: TrailingField<Vec<Replica>>,
+    /// The field of this name in `departures`, which does not encode it.
+    pub(crate) displaced_minutes: TrailingField<BTreeMap<NodeId, u32>>,
 }
 
 impl VersionReport {
@@ -207,16 +208,6 @@ pub enum MoveProgress {
     Exchanged,
     /// No slot is moving, and the node has dropped the keys that it does not keep.
     Dropped,
-}
-
-/// A member that has no connection to the sender of a version report.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Parted {
-    pub(crate) node: NodeId,
-    /// The random mark of the member's latest known boot.
-    pub(crate) mark: u64,
-    /// Number of the last connection that this boot has dialled to the sender, 0 for none.
-    pub(crate) connection_number: u64,
 }
 
 /// Encodes a mandatory field as `Some`, because 0.5.0 reads an `Option` in its place.

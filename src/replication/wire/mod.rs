@@ -13,6 +13,7 @@ mod greeting;
 pub mod handshake;
 mod health_report;
 mod histories;
+mod lineage;
 mod marks;
 mod member;
 pub mod message;
@@ -36,17 +37,18 @@ pub(crate) mod vector;
 
 pub use candidacy::Contact;
 pub(crate) use candidacy::{Candidacy, Choice, Claim, Condition, Merit};
-pub(crate) use departures::{DepartureReport, Departures, Electorate, Removal, Voters};
+pub(crate) use departures::{DepartureReport, Departures, Electorate, Voters};
 pub(crate) use frame::decompress;
 pub use frame::{EncodedFrame, FrameError, FrameReader, HEADER_BYTES, PeerFrame};
 pub use frame_writer::FrameWriter;
-pub(crate) use greeting::{Awaiting, Away};
-pub use greeting::{ClientAddress, Greeting, KnownBatchLog, PeerRefusal, RemovalNotice, Resume};
+pub use greeting::{ClientAddress, Greeting, PeerRefusal, Resume};
 pub use health_report::{
     CatchUp, HealthReport, KeyCounts, MovingKeys, NodeStatistics, RegionStatistics, Remedy,
     WorstProblem,
 };
 pub(crate) use histories::{Histories, ReportFrames};
+pub(crate) use lineage::{Confirmation, Confirmed, Objection};
+pub use lineage::{Lineage, Verdict};
 pub(crate) use marks::{MARKED_MAX, Marked, Marks, OF_ANSWER};
 pub use member::BootId;
 pub(crate) use member::{MemberState, ViewEntry};

@@ -86,10 +86,6 @@ pub(crate) struct VoterRecord {
     /// Whether the node that keeps this record has dropped its data, and so may lack writes that it
     /// has confirmed. Merges leave this field alone.
     pub(crate) lacks_writes: bool,
-    /// The prefixes under which each write of that node either has reached a majority, or was never
-    /// acknowledged. Merges leave this field alone, and it is not sent.
-    #[serde(skip)]
-    pub(crate) served: Vec<Vec<u8>>,
 }
 
 impl PlainBody for QuorumMessage {}

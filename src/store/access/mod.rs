@@ -5,7 +5,6 @@
 //! events, and `buckets` and the files `history_…` histories.
 
 mod age;
-mod archives;
 mod buckets;
 mod cells;
 mod claims;
@@ -56,7 +55,6 @@ mod value_elements;
 mod value_snapshot;
 
 pub use age::KeyUsage;
-pub use archives::Archives;
 pub use buckets::{Aggregation, Period, Resolution};
 pub use claims::{Claimant, ScopeClaims};
 pub use count_note::Counted;

@@ -2,7 +2,6 @@
 //! keyspace or a scope, and has its methods in its own files.
 
 use super::age::KeyUsage;
-use super::archives::Archives;
 use super::claims::ScopeClaims;
 use super::databases::Databases;
 use super::digest::Digester;
@@ -36,12 +35,6 @@ impl Keyspace {
     #[inline(always)]
     pub fn pop_records(&self) -> PopRecords<'_> {
         PopRecords { keyspace: self }
-    }
-
-    /// The tombstones that are kept for removed nodes.
-    #[inline(always)]
-    pub fn archives(&self) -> Archives<'_> {
-        Archives { keyspace: self }
     }
 
     /// The backups that have been restored here.

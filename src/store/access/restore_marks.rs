@@ -2,15 +2,14 @@
 //! the members of a set in a hidden database, so they are replicated and stored like any key.
 
 use super::Missing;
-use crate::key::{ARCHIVES, KeyRef, TOKENS};
+use crate::key::{INTERNAL, KeyRef, TOKENS};
 use crate::scope::Mode;
 use crate::table::Keyspace;
 use headcount_crdt::MemberDeadline;
 
-/// The set is named like an archive, so that no release takes it for tokens or backs it up. The
-/// names of archives end in four bytes.
+/// The prefix keeps every release from taking the set for tokens, or backing it up.
 fn name() -> Vec<u8> {
-    [ARCHIVES, b" of restores"].concat()
+    [INTERNAL, b" of restores"].concat()
 }
 
 /// The marks of restores. The caller holds no key.

@@ -1,42 +1,10 @@
 //! Changes the replica id under which the node writes.
 
-use super::Baseline;
-use crate::forms::{DIRTY, Entry, GROUPED, PARTLY_DIRTY, State};
-use crate::key::KeyRef;
-use crate::scope::{Guards, Keys, Notice};
-use crate::table::{Garbage, Keyspace, db_of};
-use headcount_base::{Name, Replica};
-use headcount_crdt::Key;
+use crate::forms::State;
+use crate::scope::{Guards, Keys};
+use crate::table::{Garbage, Keyspace};
+use headcount_base::Replica;
 use parking_lot::MutexGuard;
-
-/// A key that changed since the last drain.
-#[derive(Clone, Debug)]
-pub struct Undrained {
-    pub db: u16,
-    pub name: Name,
-    pub baseline: Baseline,
-}
-
-impl Undrained {
-    /// Takes the list of keys that changed since the last drain. The scope must hold all shards.
-    pub fn take_all(keys: &mut Keys<'_>) -> Vec<Undrained> {
-        let mut undrained = Vec::new();
-        for lock in keys.guards.locks().collect::<Vec<_>>() {
-            keys.shard_by_lock(lock).drain_dirty(|shard, dirty| {
-                let position = shard.dirty_position(dirty.hash);
-                let Some(entry) = position.and_then(|position| shard.at_mut(position)) else {
-                    return;
-                };
-                entry.flags.lower(DIRTY | GROUPED | PARTLY_DIRTY);
-                let (db, name) = (db_of(lock), entry.name.clone());
-                let mut baseline = Baseline { own: dirty.baseline, since: dirty.since };
-                entry.note_baselines(&mut baseline.own);
-                undrained.push(Undrained { db, name, baseline });
-            });
-        }
-        undrained
-    }
-}
 
 /// Converts the whole keyspace, with all shards locked: to another replica id, or for a log.
 #[derive(Clone, Copy)]
@@ -45,30 +13,14 @@ pub struct Converter<'k> {
 }
 
 impl<'k> Converter<'k> {
-    /// Drops all data and continues as replica `me`, with the states returned by `keep` as its
-    /// first writes. Their databases must be in use.
-    ///
-    /// All shards stay locked from before `keep` runs until the end, so every write that `keep`
-    /// does not see comes later, and belongs to replica `me`.
-    pub fn change_replica_id(
-        self,
-        me: Replica,
-        now_ms: u64,
-        keep: impl FnOnce(&mut Keys<'_>) -> Vec<(u16, Name, Key)>,
-    ) {
+    /// Drops all data and continues as replica `me`.
+    pub fn change_replica_id(self, me: Replica, now_ms: u64) {
         let no_multi_key = self.keyspace.locks.block_multi_key();
         let (mut scope, none_created) = self.hold_all(now_ms);
-        for lock in scope.guards.locks().collect::<Vec<_>>() {
-            scope.history().write_sums(lock);
-        }
         scope.databases().finish_flush();
         self.keyspace.recording.note_all();
-        let kept = keep(&mut scope);
         drop_all(&mut scope);
         self.keyspace.set_me(me);
-        for (db, name, state) in &kept {
-            issue(&mut scope, KeyRef::new(*db, name), state);
-        }
         // The scope is dropped last: it frees the old data after all locks are released.
         drop((none_created, no_multi_key));
     }
@@ -129,15 +81,4 @@ fn drop_all(keys: &mut Keys<'_>) {
     keys.keyspace.gc.clear_noted_keys();
     keys.keyspace.grouped.lock().clear();
     keys.keyspace.tokens().forget();
-}
-
-/// Inserts a state as a write that this node has to report to its peers.
-fn issue(keys: &mut Keys<'_>, key: KeyRef<'_>, state: &Key) {
-    let (keyspace, now_ms) = (keys.keyspace, keys.now_ms);
-    keyspace.observe(state.max_stamp());
-    let mut state = state.clone();
-    state.mark_all_unsent(keyspace.tombstones());
-    let mut entry = Entry::new(key.name, State::whole(Key::default()));
-    entry.set_key(state, keyspace.me(), now_ms);
-    keys.insert(key, entry, Notice::ALL);
 }

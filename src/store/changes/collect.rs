@@ -7,7 +7,7 @@
 use super::OldNames;
 use crate::forms::{DIRTY, EXPIRED, Entry, HAS_TOMBSTONES};
 use crate::key::KeyRef;
-use crate::table::{Amendment, EntrySummary, Keyspace, ListedKey, NodeTombstones, Shard, db_of};
+use crate::table::{Amendment, EntrySummary, Keyspace, ListedKey, Shard, db_of};
 use headcount_base::{Name, Tag};
 use headcount_crdt::{Adoption, Dropped, Due, GcEpoch, Key, Postponed};
 use smallvec::SmallVec;
@@ -39,8 +39,6 @@ pub struct ConfirmedGarbage<'a> {
     pub upto: GcEpoch,
     /// The Unix time that all clocks have reached. Members that expire later stay.
     pub passed_ms: u64,
-    /// The removed nodes, the tombstones of whose writes move to their archives.
-    pub removed: &'a [u32],
     /// The names whose garbage stays, if some members are absent.
     pub old: Option<&'a OldNames>,
 }
@@ -65,7 +63,6 @@ struct Collected {
     waits: bool,
     /// Whether the next GC epoch has to list the key for another reason.
     is_unfinished: bool,
-    to_archive: NodeTombstones,
 }
 
 /// Sorts tags, and removes duplicates.
@@ -111,10 +108,9 @@ impl TombstoneCollector<'_> {
             };
             let is_unlisted = !has_gc_epochs && !is_whole && entry.flags.has(HAS_TOMBSTONES);
             shard.collected = shard.collected.max(confirmed.upto);
-            let to_archive = self.edit_garbage(&mut shard, key, now_ms, |_, state| {
+            self.edit_garbage(&mut shard, key, now_ms, |_, state| {
                 let is_old = |id| confirmed.old.is_some_and(|old| old.has_incarnation(key, id));
-                let tables = state
-                    .collect_tables(now_ms, due, |id| confirmed.removed.is_empty() && !is_old(id));
+                let tables = state.collect_tables(now_ms, due, |id| !is_old(id));
                 step.budget =
                     step.budget.saturating_sub(state.narrow(now_ms, &mut due, step.budget));
                 let is_whole = is_whole && due.rest().is_none();
@@ -124,8 +120,6 @@ impl TombstoneCollector<'_> {
                 step.dropped.extend(dropped.map(|it| (key.db, name.clone(), it)));
                 Collected { waits: collected.waits || is_unlisted, ..collected }
             });
-            drop(shard);
-            self.keyspace.archiving.queue(key, to_archive);
         }
         (step.budget, step.rest) = (step.budget.saturating_sub(1), due.rest());
     }
@@ -158,25 +152,6 @@ impl TombstoneCollector<'_> {
             }
         }
         found
-    }
-
-    /// Archives tombstones for what the `removed` nodes have written in the expired incarnations
-    /// of these keys, which are about to become causally stable.
-    pub fn archive_expired(self, keys: &[ExpiredKey], removed: &[u32]) {
-        for key in keys {
-            let of = |node: &u32| {
-                Some((
-                    *node,
-                    self.keyspace
-                        .states()
-                        .get(key.db, &key.name)?
-                        .into_expired_for(*node, key.expired()),
-                ))
-            };
-            self.keyspace
-                .archiving
-                .queue(KeyRef::new(key.db, &key.name), removed.iter().filter_map(of).collect());
-        }
     }
 
     /// Marks expired incarnations as causally stable: all members know that they have expired. They
@@ -243,12 +218,12 @@ impl TombstoneCollector<'_> {
         key: KeyRef<'_>,
         now_ms: u64,
         edit: impl FnOnce(&mut Entry, &mut Key) -> Collected,
-    ) -> NodeTombstones {
-        let Some(position) = shard.position(key.hash, key.name) else { return Vec::new() };
-        let Some(entry) = shard.at_mut(position) else { return Vec::new() };
+    ) {
+        let Some(position) = shard.position(key.hash, key.name) else { return };
+        let Some(entry) = shard.at_mut(position) else { return };
         let before = EntrySummary::of(entry);
         let mut state = entry.take_key(self.keyspace.me());
-        let Collected { resets, waits, is_unfinished, to_archive } = edit(entry, &mut state);
+        let Collected { resets, waits, is_unfinished } = edit(entry, &mut state);
         entry.recall_newest(&mut state);
         let is_empty = state.incarnations().is_empty();
         let is_gone = is_empty && !entry.flags.has(DIRTY);
@@ -275,7 +250,6 @@ impl TombstoneCollector<'_> {
         } else {
             self.keyspace.set_aside_superseded(key.db, shard, position);
         }
-        to_archive
     }
 
     /// `is_whole` means that the key's latest tombstone is confirmed, too.
@@ -287,7 +261,7 @@ impl TombstoneCollector<'_> {
         (due, is_whole): (Due, bool),
         now_ms: u64,
     ) -> (Collected, Dropped) {
-        let ConfirmedGarbage { passed_ms, removed, old, .. } = *confirmed;
+        let ConfirmedGarbage { passed_ms, old, .. } = *confirmed;
         let is_young = |id: Tag| !old.is_some_and(|old| old.has_incarnation(key, id));
         if let Some(old) = old {
             state.hold(now_ms, due, |id, member| old.has_member(key, id, member));
@@ -296,8 +270,6 @@ impl TombstoneCollector<'_> {
             state.reset_expired(now_ms, due, self.keyspace.gc_epoch(), passed_ms)
         });
         let had_member_tombstones = state.has_member_tombstones() || due.is_rest();
-        let of = |node: &u32| (*node, state.tombstones_for(*node, due, is_whole, now_ms));
-        let to_archive = removed.iter().map(of).collect();
         let mut dropped = state.collect(now_ms, due, |id| is_whole && is_young(id), &[]);
         let has_offers = state.collect_offers((passed_ms, now_ms), is_young, &mut dropped);
         let is_unused = is_whole
@@ -315,7 +287,7 @@ impl TombstoneCollector<'_> {
             || postponed != Postponed::Nothing
             || old.is_none() && due.rest().is_none() && state.has_member_tombstones();
         let resets = postponed == Postponed::Reset || is_unused;
-        (Collected { resets, waits, is_unfinished, to_archive }, dropped)
+        (Collected { resets, waits, is_unfinished }, dropped)
     }
 
     /// Runs `reset`, and records what it has changed if a test asks for amendments.

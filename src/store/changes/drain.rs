@@ -14,10 +14,7 @@ use crate::locks::sync::{RwLockWriteGuard, leave_to_others};
 use crate::table::{AT_ONCE, Dirty, Garbage, Keyspace, Shard, db_of, lock_number, shard_count};
 use headcount_base::derived_key::Derived;
 use headcount_base::{Replica, Stamp, Tag, is_planted};
-use headcount_crdt::{
-    Collections, Counter, DeadlineRegister, Delta, Key, LocalContribution, Members, Plain, Write,
-};
-use serde::{Deserialize, Serialize};
+use headcount_crdt::{Collections, Counter, DeadlineRegister, Delta, Key, Members, Plain, Write};
 use smallvec::SmallVec;
 
 /// Number of changed members of a large collection that are drained before others can lock its
@@ -32,7 +29,7 @@ const FEW_SHARDS: usize = 8;
 /// Who receives the deltas of a drain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DrainTarget {
-    /// Peers and the log. Every delta has a baseline. Fingerprints are updated as of `now_ms`.
+    /// Peers and the log. Fingerprints are updated as of `now_ms`.
     Peers { now_ms: u64 },
     /// Only the log. The removal of a key comes before any state with which the key was created
     /// again.
@@ -49,32 +46,19 @@ pub enum DrainExtent {
     BesideScript,
 }
 
-/// This node's contribution to a key before a change.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Baseline {
-    /// The counts that this node had contributed.
-    pub own: LocalContribution,
-    /// This node's earlier writes to the key have stamps up to this one, and its later writes have
-    /// greater stamps.
-    pub since: Stamp,
-}
-
 /// The change of one key since the last drain.
 pub struct Drained<'a> {
     pub db: u16,
     pub name: &'a [u8],
     /// Of a collection, the delta has only the members that this node has changed.
     pub delta: &'a Delta<'a>,
-    /// This node's contribution as of the last drain; `None` for [`DrainTarget::Log`]. The
-    /// contributions to members are in the delta ([`Delta::for_each_baseline`]).
-    pub baseline: Option<Baseline>,
     /// Whether a multi-key command has changed the key; false for [`DrainTarget::Log`].
     pub is_multi_key: bool,
 }
 
 impl<'a> Drained<'a> {
     fn for_log(db: u16, name: &'a [u8], delta: &'a Delta<'a>) -> Drained<'a> {
-        Drained { db, name, delta, baseline: None, is_multi_key: false }
+        Drained { db, name, delta, is_multi_key: false }
     }
 }
 
@@ -230,10 +214,8 @@ impl<'a> Drain<'a> {
         if let DrainTarget::Peers { now_ms } = self.target {
             let db = db_of(lock);
             let write = *self.write_of_sums.get_or_insert_with(|| self.keyspace.write(now_ms));
-            let since = Stamp(write.stamp().0.saturating_sub(1));
             self.keyspace.drain_sums(db, &mut shard, &write, &mut |name, delta| {
-                let baseline = Some(Baseline { own: LocalContribution::default(), since });
-                (self.sink)(Drained { db, name, delta, baseline, is_multi_key: false });
+                (self.sink)(Drained { db, name, delta, is_multi_key: false });
             });
         }
         if !shard.sums.get_mut().as_slice().is_empty() {
@@ -272,10 +254,9 @@ impl<'a> Drain<'a> {
         let Some(position) = shard.dirty_position(dirty.hash) else { return };
         let Some(entry) = shard.at_mut(position) else { return };
         let is_multi_key = entry.flags.has(GROUPED);
-        let mut baseline = Some(Baseline { own: dirty.baseline, since: dirty.since });
         let peers = Peers { active: &self.active, keyspace: self.keyspace };
         entry.drain(self.keyspace.me(), &stable, dirty.since, Some(peers), |name, delta| {
-            (self.sink)(Drained { db, name, delta, baseline: baseline.take(), is_multi_key });
+            (self.sink)(Drained { db, name, delta, is_multi_key });
         });
         entry.state.shrink_emptied();
         if !entry.is_compact() {

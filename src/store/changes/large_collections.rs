@@ -5,8 +5,7 @@ use crate::forms::Entry;
 use crate::key::KeyRef;
 use headcount_base::{Name, Tag};
 use headcount_crdt::{
-    CausalContext, Collections, Counter, DeadlineRegister, FullMembers, Key, Kind, MemberCursor,
-    MemberScan, Members,
+    CausalContext, Collections, Counter, FullMembers, Key, Kind, MemberCursor, MemberScan, Members,
 };
 
 /// Names the collection of one type in one incarnation of a key.
@@ -124,7 +123,7 @@ impl States<'_> {
         }
         let mut all = entry.collections();
         let (_, members) = all.find(|(at, it)| (*at, it.kind()) == (id.incarnation, id.kind))?;
-        let page_of = |part| id.page_of(entry, deadline, part);
+        let page_of = |part| Key::single(id.incarnation, deadline, Counter::default(), part);
         Some(match members.as_full() {
             Some(full) => read(full, &page_of),
             None => read(members.to_collections().each().next()?.1, &page_of),
@@ -140,16 +139,5 @@ impl CollectionId {
             incarnation,
             kind: members.kind(),
         })
-    }
-
-    /// The deadline of a SET goes with its string, because an archive takes the one as proof that
-    /// the other has arrived.
-    fn page_of(&self, entry: &Entry, deadline: DeadlineRegister, part: Collections) -> Key {
-        let mut incarnations = entry.key().into_iter().flat_map(Key::incarnations);
-        let counter = incarnations.find(|it| it.id() == self.incarnation).map(|it| it.counter());
-        let is_of_set =
-            |it: &&Counter| it.base().get().is_some_and(|(tag, _)| tag == deadline.tag());
-        let counter = counter.filter(is_of_set).cloned().unwrap_or_default();
-        Key::single(self.incarnation, deadline, counter, part)
     }
 }

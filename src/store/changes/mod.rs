@@ -26,10 +26,10 @@ mod saving;
 mod states;
 
 pub use backup_reader::{BackupReader, NoMoment};
-pub use change_replica_id::{Converter, Undrained};
+pub use change_replica_id::Converter;
 pub use collect::{CollectionStep, ConfirmedGarbage, ExpiredKey, TombstoneCollector};
 pub use contests::Contests;
-pub use drain::{Baseline, DrainExtent, DrainTarget, Drained};
+pub use drain::{DrainExtent, DrainTarget, Drained};
 pub use folding::{FoldScan, Foldable};
 pub use garbage_meter::GarbageMeter;
 pub use gc_epochs::EndedGcEpoch;

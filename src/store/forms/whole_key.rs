@@ -189,13 +189,6 @@ impl Entry {
         }
     }
 
-    /// Adds to `own` the baselines of the members that this replica has changed: its increments of
-    /// them as of the last drain.
-    pub(crate) fn note_baselines(&self, own: &mut LocalContribution) {
-        let of_key = self.key().into_iter().flat_map(Key::newest_collections);
-        of_key.chain(self.state.members()).for_each(|members| own.note_baselines(members));
-    }
-
     /// A copy of the key's tombstones, without its live state.
     pub(crate) fn only_tombstones(&self, me: Replica, now_ms: u64) -> Key {
         let mut tombstones = match self.key() {

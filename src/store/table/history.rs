@@ -6,7 +6,7 @@
 //! | nobody | nothing | |
 //! | the log; no other node has the data | the name, for the log | dirty keys are tracked |
 //! | the log; other nodes may have the data | a tombstone | bits and registers merge one by one |
-//! | the log and peers | a tombstone | digests and baselines are kept |
+//! | the log and peers | a tombstone | digests are kept |
 //!
 //! The rest of the store never tests the regime. It asks [`HistoryPolicy`] the question whose
 //! answer it needs. The questions are on the path of every request, so they are always inlined.
@@ -81,12 +81,6 @@ impl HistoryPolicy {
     /// Whether keys have fingerprints and hash slots have digests, which anti-entropy compares.
     #[inline(always)]
     pub(crate) fn keeps_digests(&self) -> bool {
-        self.has_peers()
-    }
-
-    /// Whether a dirty key remembers this replica's counts as of the last drain, for a rejoin.
-    #[inline(always)]
-    pub(crate) fn keeps_baselines(&self) -> bool {
         self.has_peers()
     }
 

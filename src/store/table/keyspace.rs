@@ -1,7 +1,6 @@
 //! All databases of a node.
 
 use super::amendments::Amendments;
-use super::archiving::Archiving;
 use super::claims::Claims;
 use super::deferred_frees::DeferredFrees;
 use super::dropped_slots::SlotDropper;
@@ -81,7 +80,6 @@ pub struct Keyspace {
     pub amendments: Amendments,
     pub quorum_keys: QuorumKeys,
     pub(crate) popped: PoppedElements,
-    pub(crate) archiving: Archiving,
     /// The backups that are being read.
     pub moments: Moments,
     /// How much of `maxmemory` is left.
@@ -139,7 +137,6 @@ impl Keyspace {
             popped: PoppedElements::default(),
             stamps_deadlines: AtomicBool::new(false),
             memory: MemoryGauge::default(),
-            archiving: Archiving::default(),
             moments: Moments::default(),
             locks: LockManager::default(),
             grouped: sync::Mutex::default(),

@@ -11,15 +11,12 @@ use super::shard_count::{SHARDS_MAX, shard_count};
 use crate::forms::{DIRTY, Entry, GROUPED, PARTLY_DIRTY};
 use crate::locks::sync::{AtomicU64, Mutex, Ordering};
 use headcount_base::{Stamp, prefetch};
-use headcount_crdt::LocalContribution;
 use smallvec::SmallVec;
 
 /// An entry to be drained.
 #[derive(Debug)]
 pub(crate) struct Dirty {
     pub(crate) hash: u64,
-    /// This replica's increments of the key as of the last drain.
-    pub(crate) baseline: LocalContribution,
     /// A stamp that separates this replica's drained writes (at or before it) from its later ones.
     pub(crate) since: Stamp,
 }
@@ -27,14 +24,14 @@ pub(crate) struct Dirty {
 /// The dirty entries of a shard, in the order in which they were marked.
 pub(crate) type DirtyList = Mutex<DirtyEntries>;
 
-/// The hashes of dirty entries, and their baselines if the history policy keeps those.
+/// The hashes of dirty entries, and their stamps if the node has peers.
 #[derive(Debug, Default)]
 pub(crate) struct DirtyEntries {
     /// Between two drains most shards get at most one dirty entry, which so needs no further cache
     /// miss.
     first: Option<Dirty>,
     hashes: Vec<u64>,
-    baselines: Vec<(LocalContribution, Stamp)>,
+    stamps: Vec<Stamp>,
 }
 
 impl DirtyEntries {
@@ -54,30 +51,29 @@ impl DirtyEntries {
     /// Prefetches the list, for a drain.
     pub(crate) fn prefetch(&self) {
         prefetch(&*self.hashes);
-        prefetch(&*self.baselines);
+        prefetch(&*self.stamps);
     }
 
     /// Prefetches the place where the next entry will be added.
     pub(crate) fn prefetch_end(&mut self) {
         if self.first.is_some() {
             self.hashes.spare_capacity_mut().first().inspect(|place| prefetch(*place));
-            self.baselines.spare_capacity_mut().first().inspect(|place| prefetch(*place));
+            self.stamps.spare_capacity_mut().first().inspect(|place| prefetch(*place));
         }
     }
 
-    /// Takes the entries out, with their baselines.
+    /// Takes the entries out, with their stamps.
     pub(crate) fn drain(&mut self) -> impl Iterator<Item = Dirty> {
-        let mut baselines = self.baselines.drain(..);
-        self.first.take().into_iter().chain(self.hashes.drain(..).map(move |hash| {
-            let (baseline, since) = baselines.next().unwrap_or_default();
-            Dirty { hash, baseline, since }
-        }))
+        let mut stamps = self.stamps.drain(..);
+        let later = self.hashes.drain(..);
+        let later = later.map(move |hash| Dirty { hash, since: stamps.next().unwrap_or_default() });
+        self.first.take().into_iter().chain(later)
     }
 
     /// Frees the memory of a drained list that had many entries.
     pub(crate) fn free_excess(&mut self) {
         self.hashes.shrink_to(KEPT);
-        self.baselines.shrink_to(KEPT);
+        self.stamps.shrink_to(KEPT);
     }
 
     /// Adds entries back to the list that a drain has left dirty.
@@ -85,14 +81,13 @@ impl DirtyEntries {
         hashes.into_iter().for_each(|hash| self.push(hash, None));
     }
 
-    fn push(&mut self, hash: u64, before: Option<(LocalContribution, Stamp)>) {
+    fn push(&mut self, hash: u64, since: Option<Stamp>) {
         if self.first.is_none() {
-            let (baseline, since) = before.unwrap_or_default();
-            self.first = Some(Dirty { hash, baseline, since });
+            self.first = Some(Dirty { hash, since: since.unwrap_or_default() });
             return;
         }
         self.hashes.push(hash);
-        self.baselines.extend(before);
+        self.stamps.extend(since);
     }
 }
 
@@ -179,8 +174,7 @@ impl Keyspace {
         let mut dirty = dirty.lock();
         // Another thread that holds the shard shared may have marked the entry first.
         if !entry.flags.has(DIRTY) {
-            let before = || (entry.own(self.me()), self.clock.last());
-            dirty.push(hash, self.history.keeps_baselines().then(before));
+            dirty.push(hash, self.history.has_peers().then(|| self.clock.last()));
             self.raise_dirty(lock);
             entry.flags.raise(flags);
         }
@@ -189,8 +183,7 @@ impl Keyspace {
     /// Marks an entry that was just inserted. The caller holds its shard exclusively.
     pub(crate) fn mark_new(&self, lock: u32, dirty: &DirtyList, hash: u64, entry: &Entry) {
         if self.history.tracks_changes() {
-            let before = || (LocalContribution::default(), Stamp::NEVER);
-            dirty.lock().push(hash, self.history.keeps_baselines().then(before));
+            dirty.lock().push(hash, self.history.has_peers().then_some(Stamp::NEVER));
             self.raise_dirty(lock);
             entry.flags.raise(DIRTY);
         }

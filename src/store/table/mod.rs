@@ -5,7 +5,6 @@
 
 mod account;
 mod amendments;
-mod archiving;
 mod change;
 mod claims;
 mod deferred_frees;
@@ -46,7 +45,6 @@ mod watched;
 mod write_signal;
 
 pub use amendments::Amendment;
-pub(crate) use archiving::{NodeTombstones, decode_archived};
 pub(crate) use change::{Cause, Change};
 pub use claims::{Claim, ClaimKind, Claims, Conflict};
 pub(crate) use claims::{Contestable, Created, RING_CLAIMS, ScriptRead, ValueVersion};

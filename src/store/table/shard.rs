@@ -152,7 +152,7 @@ impl Shard {
         *self.dirty.get_mut() = dirty;
     }
 
-    /// Makes the next drain visit entries that are still marked as dirty. They have no baselines,
+    /// Makes the next drain visit entries that are still marked as dirty. They have no stamps,
     /// because only nodes without peers drain an entry in several steps.
     pub(crate) fn keep_dirty(&mut self, hashes: Vec<u64>) {
         self.dirty.get_mut().keep(hashes);

@@ -1,7 +1,7 @@
 //! Writes changes to Headcount in transactions, each with the checkpoint that it reaches.
 //!
 //! The checkpoint's key is watched between transactions. It changes if the server has lost writes,
-//! as a removed node does when it rejoins, and then the next transaction is not executed. The
+//! as a removed node does when it joins again, and then the next transaction is not executed. The
 //! checkpoint is an external write too, so a node loses it exactly when it loses the changes.
 
 use super::checkpoint::{self, Checkpoint, StoredCheckpoint};

@@ -1,4 +1,4 @@
-//! Members that neither catch up nor stay away do not fill the memory of the others.
+//! Members that come and go do not fill the memory of the others, and no member is removed for it.
 
 use crate::life::clock::Clock;
 use crate::life::cluster::{Conditions, SimulatedCluster};
@@ -10,6 +10,8 @@ const MAX_BYTES: u64 = 4 << 20;
 struct Sessions {
     cluster: SimulatedCluster,
     count: u64,
+    /// Whether the test expects more garbage than fits.
+    may_overflow: bool,
 }
 
 impl Sessions {
@@ -17,7 +19,11 @@ impl Sessions {
         fix_hash_seed();
         let conditions =
             Conditions { max_bytes, garbage_budget_bytes: Some(100_000), ..Conditions::default() };
-        Sessions { cluster: SimulatedCluster::start(Clock::MINUTES, conditions), count: 0 }
+        Sessions {
+            cluster: SimulatedCluster::start(Clock::MINUTES, conditions),
+            count: 0,
+            may_overflow: false,
+        }
     }
 
     /// Creates 40 kB of sessions a second on the first node, and counts them. No write would be
@@ -31,7 +37,8 @@ impl Sessions {
             self.call(0, "count", Command::Incr);
             self.cluster.wait_until(self.cluster.now_ms() + 200).expect("the nodes run");
             assert!(
-                (0..2).all(|node| self.cluster.counted_bytes(node) < MAX_BYTES),
+                self.may_overflow
+                    || (0..2).all(|node| self.cluster.counted_bytes(node) < MAX_BYTES),
                 "{}",
                 self.count
             );
@@ -95,7 +102,7 @@ fn a_node_that_restarts_often_and_catches_up_is_admitted_at_once() {
 }
 
 #[test]
-fn a_node_that_confirms_nothing_is_removed_before_memory_is_full() {
+fn a_node_that_confirms_nothing_stays_a_member_when_memory_is_full() {
     let mut sessions = Sessions::start(Some(MAX_BYTES));
     sessions.cluster.conditions.stalled_disk = Some(2);
     sessions.create(40, 1);
@@ -106,26 +113,26 @@ fn a_node_that_confirms_nothing_is_removed_before_memory_is_full() {
     );
     assert!((1_400_000..1_800_000).contains(&garbage.bytes), "{}", garbage.bytes);
     assert!(garbage.full_in_ms.is_some_and(|left_ms| (45_000..65_000).contains(&left_ms)));
-    sessions.create(160, 1);
-    assert_eq!(sessions.members(), 2);
+    sessions.may_overflow = true;
+    sessions.create(80, 1);
+    assert_eq!((sessions.members(), sessions.cluster.status(0).garbage.full_in_ms), (3, Some(0)));
     sessions.cluster.conditions.stalled_disk = None;
     sessions.assert_third_node_is_back();
 }
 
 #[test]
-fn an_absent_node_is_removed_only_if_its_garbage_does_not_fit() {
-    for (ttl_s, members) in [(30, 3), (60, 2)] {
-        let mut sessions = Sessions::start(Some(MAX_BYTES));
+fn an_absent_node_stays_a_member_although_its_garbage_does_not_fit() {
+    for (ttl_s, may_overflow) in [(30, false), (60, true)] {
+        let mut sessions = Sessions { may_overflow, ..Sessions::start(Some(MAX_BYTES)) };
         sessions.create(ttl_s, ttl_s);
         sessions.apply(Fault::Kill);
         sessions.create(120, ttl_s);
-        assert_eq!(sessions.members(), members, "{ttl_s} s");
+        assert_eq!(sessions.members(), 3, "{ttl_s} s");
         sessions.apply(Fault::Start);
         sessions.assert_third_node_is_back();
     }
 }
 
-/// The first node is a minority, so it can remove nobody.
 #[test]
 fn short_returns_do_not_fill_a_node_that_has_room_for_one_absence() {
     let mut sessions = Sessions::start(Some(MAX_BYTES));

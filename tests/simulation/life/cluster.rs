@@ -354,17 +354,12 @@ impl SimulatedCluster {
                 .insert(connection_id, Connection::new(from, to, 1 + delays_ms[from][to], rate));
         }
         let Some(dialler) = self.machines[from].awake() else { return };
-        let is_open = dialler.run(|engine, keyspace| match answer.clone() {
+        let is_open = dialler.run(|engine, _| match answer.clone() {
             Some((peer, Ok(resume))) => {
                 engine.handshakes().opened(connection_id, address, peer, resume, now).is_ok()
             }
             other => {
-                engine.handshakes().refused(
-                    keyspace,
-                    address,
-                    other.and_then(|(_, it)| it.err()),
-                    now,
-                );
+                engine.handshakes().refused(address, other.and_then(|(_, it)| it.err()), now);
                 false
             }
         });

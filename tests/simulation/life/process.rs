@@ -85,6 +85,7 @@ impl Process {
     pub fn sync(&mut self, now: Now) -> Vec<JournalRecord> {
         self.run(|engine, keyspace| {
             engine.flush(keyspace, now);
+            engine.persistence().note_files_aside();
             let Some(group) = engine.persistence().take_record_group(keyspace, now) else {
                 return Vec::new();
             };
@@ -108,7 +109,7 @@ pub fn default_settings(replica: Replica, seeds: &[String]) -> ReplicationSettin
         garbage_budget_bytes: config.cluster_lag.garbage_budget_bytes,
         sync_interval_ms,
         scrub_interval_ms: 60 * sync_interval_ms,
-        forget_after_ms: u64::from(config.node_forget_after_s) * 1_000,
+        forget_after_ms: u64::MAX,
         node_timeout_ms: config.cluster_node_timeout_ms.into(),
         survives: true,
         ..engines::settings(replica.node, replica.epoch)

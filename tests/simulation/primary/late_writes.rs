@@ -171,11 +171,6 @@ fn they_hide_nothing_if_their_node_takes_the_role_back() {
 }
 
 #[test]
-fn they_hide_nothing_if_their_node_was_removed() {
-    check(&["main"; 3], |run| run.apply(Fault::Forget(0), 1));
-}
-
-#[test]
 fn they_hide_nothing_after_the_keys_have_moved() {
     check(&["main", "main", "main", "b", "b", "b"], |run| run.apply(Fault::Move, 3));
 }

@@ -149,6 +149,7 @@ impl Machine {
         } else if is_probe_due {
             engine.failover().probe(keyspace, now);
         }
+        engine.persistence().note_files_aside();
         if !self.is_disk_full
             && (engine.durability().wants_sync() || engine.durability().holds_back())
         {

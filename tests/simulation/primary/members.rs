@@ -1,6 +1,6 @@
 //! Nodes that join a group with a quorum, or come back to it after their removal.
 
-use super::commands::{Command, execute};
+use super::commands::Command;
 use super::requests::Outcome;
 use super::run::Fault;
 use super::scenarios::{NO_QUORUM, QUORUM, three};
@@ -79,53 +79,6 @@ fn a_removed_primary_undoes_no_logout() {
         assert_eq!(session, Outcome::Answered(None), "{restarts}, {is_linked}");
     }
     assert_eq!(super::Profile::Members.run(8_222_573), Ok(()));
-}
-
-#[test]
-fn a_majority_that_a_minority_has_removed_brings_its_sessions_back() {
-    for (cut_off, delay_ms) in [0, 2].repeat(4).into_iter().zip((0..).step_by(40)) {
-        let mut run = three(QUORUM);
-        run.suffer(Fault::Isolate(Way::Silent), cut_off, 7_000);
-        assert_eq!(run.call(1, "session", Command::Set(1)), Outcome::Answered(Some(1)));
-        run.apply(Fault::Forget(1), cut_off);
-        run.suffer(Fault::Forget(2 - cut_off), cut_off, delay_ms);
-        assert_eq!(run.finish(), Ok(()), "{cut_off}, {delay_ms}");
-    }
-}
-
-#[test]
-fn a_removed_node_brings_back_its_counts_under_a_prefix_that_was_added_meanwhile() {
-    for (at, restarts) in [(0, false), (0, true), (2, false)] {
-        let mut run = three("primary-quorum yes appendfsync always");
-        let count = |run: &mut super::run::Run, at: usize, command| {
-            let now_ms = run.world.machines[at].now(run.world.now_ms).wall_ms;
-            let keyspace = &run.world.machines[at].awake().expect("a node").keyspace;
-            execute(keyspace, "new:count", command, now_ms.get())
-        };
-        run.suffer(Fault::Isolate(Way::Silent), at, 7_000);
-        assert_eq!(count(&mut run, at, Command::Incr), Ok(Some(1)));
-        run.world.machines.iter_mut().for_each(|it| it.configure("primary-prefix", "new:"));
-        run.suffer(Fault::Forget(at), 1, 5_000);
-        if restarts {
-            run.apply(Fault::Kill, at);
-        }
-        run.recover();
-        run.pass(10_000);
-        assert_eq!(count(&mut run, 1, Command::Get), Ok(Some(1)), "{at}, {restarts}");
-    }
-}
-
-#[test]
-fn a_primary_that_was_removed_after_a_takeover_brings_back_what_it_has_acknowledged() {
-    let mut run = three(QUORUM);
-    run.suffer(Fault::Isolate(Way::Silent), 2, 7_000);
-    assert_eq!(run.call(0, "session", Command::Set(1)), Outcome::Answered(Some(1)));
-    for fault in [Fault::TakeOver, Fault::Forget(0), Fault::Forget(1)] {
-        run.suffer(fault, 2, 2_000);
-    }
-    run.recover();
-    run.pass(15_000);
-    assert_eq!(run.call(2, "session", Command::Get), Outcome::Answered(Some(1)));
 }
 
 #[test]

@@ -289,7 +289,7 @@ impl World {
                 it.engine.handshakes().accept(connection_id, greeting, then),
             )
         });
-        let Some(Node { engine, keyspace }) = self.machines[from].awake() else { return };
+        let Some(Node { engine, .. }) = self.machines[from].awake() else { return };
         match answer {
             Some((peer, Ok(resume))) => {
                 let delay_ms = self.random.between(1, self.delay_max_ms);
@@ -299,9 +299,7 @@ impl World {
                     self.close(from, connection_id);
                 }
             }
-            Some((_, Err(refusal))) => {
-                engine.handshakes().refused(keyspace, &address, Some(refusal), now)
-            }
+            Some((_, Err(refusal))) => engine.handshakes().refused(&address, Some(refusal), now),
             None => {
                 engine.failover().note_vacant(&address, now);
                 engine.handshakes().not_reached(&address, now);

@@ -40,7 +40,7 @@ pub enum Trouble {
     Wipe,
     /// The node is cut off with a peak and with counts that nobody else has, and loses its disk.
     WipeAtPeak,
-    /// The node is cut off and removed, and rejoins.
+    /// The node is cut off and removed, and joins again empty.
     Remove,
 }
 

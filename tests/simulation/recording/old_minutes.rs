@@ -4,7 +4,8 @@ use super::clients::{key, open, servers};
 use super::episodes::{SETTLE_MS, STEP_MS, run_timers, setting};
 use crate::random::Random;
 use crate::simulator::allowances::Usage;
-use crate::simulator::plan::{Fault, NodeIndex, Plan};
+use crate::simulator::generate::NEVER_REACHED_MS;
+use crate::simulator::plan::{Fault, NodeIndex, Plan, Setting};
 use crate::simulator::runner::fix_hash_seed;
 use crate::simulator::world::World;
 use headcount_base::decimal::Decimal;
@@ -34,7 +35,11 @@ struct Run<'p> {
 pub fn play(seed: u64) -> Result<Usage, String> {
     fix_hash_seed();
     let mut random = Random::new(seed, 51);
-    let plan = Plan { seed, setting: setting(seed, &mut random, false), steps: Vec::new() };
+    let plan = Plan {
+        seed,
+        setting: Setting { forget_after_ms: NEVER_REACHED_MS, ..setting(seed, &mut random, false) },
+        steps: Vec::new(),
+    };
     let (world, mut config) = (World::new(&plan, false), Config::default());
     config.apply("history-prefix", &[COUNTER]).expect("a prefix");
     config.apply("history-timezone", &["Asia/Kolkata"]).expect("a zone");

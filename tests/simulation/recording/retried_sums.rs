@@ -49,7 +49,11 @@ struct Run<'p> {
 pub fn play(seed: u64) -> Result<Usage, String> {
     fix_hash_seed();
     let mut random = Random::new(seed, 50);
-    let setting = Setting { window_bytes: WINDOW_BYTES, ..setting(seed, &mut random, true) };
+    let setting = Setting {
+        window_bytes: WINDOW_BYTES,
+        forget_after_ms: NEVER_REACHED_MS,
+        ..setting(seed, &mut random, true)
+    };
     let (plan, mut config) = (Plan { seed, setting, steps: Vec::new() }, Config::default());
     config.apply("history-prefix", &["views:"]).expect("a prefix");
     let world = World::new(&plan, false);

@@ -248,7 +248,7 @@ impl World {
         }
         match tunnel {
             Some(tunnel) => dialler.engine.tunnels().failed(tunnel),
-            None => dialler.engine.handshakes().refused(&dialler.keyspace, address, refusal, now),
+            None => dialler.engine.handshakes().refused(address, refusal, now),
         }
     }
 

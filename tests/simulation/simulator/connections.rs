@@ -1,6 +1,5 @@
 //! The life cycle of connections: dialling, the handshake, frames and closing.
 
-use super::excuses::says_too_little;
 use super::network::{End, GIVE_UP_MS, Relay, Sent, Side};
 use super::node::{Process, index_of};
 use super::plan::NodeIndex;
@@ -58,7 +57,7 @@ impl World<'_> {
             return;
         };
         let Some(acceptor) = index_of(address).filter(|acceptor| *acceptor != index) else {
-            process.engine.handshakes().refused(&process.keyspace, address, None, now);
+            process.engine.handshakes().refused(address, None, now);
             return;
         };
         let (greeting, number) = (process.engine.handshakes().greeting(), process.number);
@@ -145,13 +144,7 @@ impl World<'_> {
             }
             refusal => {
                 let refusal = refusal.and_then(Result::err);
-                self.boots[number].is_refused |=
-                    matches!(refusal, Some(PeerRefusal::Removed(_) | PeerRefusal::Awaiting(_)));
-                self.boots[number].knows_too_little |=
-                    refusal.as_ref().is_some_and(says_too_little);
-                self.boots[number].missed_members |=
-                    matches!(refusal, Some(PeerRefusal::Awaiting(_)));
-                process.engine.handshakes().refused(&process.keyspace, &address, refusal, now);
+                process.engine.handshakes().refused(&address, refusal, now);
                 self.drop_connection(connection_id);
                 return self.follow_up(from);
             }
@@ -264,6 +257,7 @@ impl World<'_> {
             return;
         }
         let Some(process) = &mut self.nodes[index].process else { return };
+        process.engine.persistence().note_files_aside();
         if process.engine.durability().wants_sync() || process.engine.durability().holds_back() {
             self.persist(index);
         }
@@ -271,17 +265,14 @@ impl World<'_> {
         let (number, closings) = (process.number, process.engine.traffic().take_closings());
         let incarnation = process.engine.settings().incarnation;
         let is_renewed = std::mem::replace(&mut process.incarnation, incarnation) != incarnation;
-        let replica = process.engine.identity().replica();
-        // A node that continues its batch log has kept its data.
-        if std::mem::replace(&mut process.replica, replica) != replica && is_renewed {
-            // The node was removed and rejoins, keeping only what it had contributed itself.
-            self.come_back(number);
+        if is_renewed && process.engine.handshakes().is_new() {
+            self.give_up(index);
             self.deliveries.restart_reader(index);
-            self.note(|| format!("node {index} comes back as memory {incarnation}"));
+            self.note(|| format!("node {index} gives up its data"));
         } else if is_renewed {
-            self.come_back_with_data(index);
-            self.note(|| format!("node {index} comes back with its data"));
+            self.note(|| format!("node {index} continues with its old copy"));
         }
+        let number = self.nodes[index].process.as_ref().map_or(number, |it| it.number);
         self.follow_stream(index);
         for (connection_id, reason) in closings {
             let side = match self.network.connections.get(&connection_id) {
@@ -431,7 +422,7 @@ impl Process {
     fn fail_dial(&mut self, address: &str, relay: Option<Relay>, now: Now) {
         match relay {
             Some(relay) => self.engine.tunnels().failed(&relay.tunnel),
-            None => self.engine.handshakes().refused(&self.keyspace, address, None, now),
+            None => self.engine.handshakes().refused(address, None, now),
         }
     }
 }

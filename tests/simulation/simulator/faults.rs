@@ -9,6 +9,7 @@ use super::snapshot::{Snapshot, Stage};
 use super::world::{Boot, Event, MemoryFate, NODES_MAX, World};
 use crate::faulty_storage::Faults;
 use headcount_base::NodeId;
+use headcount_replication::Status;
 use std::collections::BTreeMap;
 
 /// Time that a leaving node has to hand over its data.
@@ -47,8 +48,7 @@ impl World<'_> {
             }
             Fault::CopyDisk { node } => {
                 let node = &mut self.nodes[node];
-                (node.copy, node.copied_at) =
-                    (node.disk.as_ref().map(Disk::copy), self.boots.len());
+                node.copy = node.disk.as_ref().map(Disk::copy);
             }
             Fault::RestoreDisk { node } => return self.go_back(node),
             Fault::Abandon { node } => {
@@ -85,7 +85,6 @@ impl World<'_> {
         if self.nodes[index].process.is_some() || self.nodes[index].is_gone {
             return;
         }
-        self.lose_unnoticed_copy(index);
         self.deliveries.restart_reader(index);
         let node = &mut self.nodes[index];
         let is_new = node.disk.is_none();
@@ -94,29 +93,26 @@ impl World<'_> {
             self.memories.push(MemoryFate::default());
             node.memory = self.memories.len();
         }
+        self.add_boot(index);
+        self.note(|| format!("node {index} starts as process {number}"));
+        self.at(self.now_ms, Event::Wake(index));
+    }
+
+    /// Begins the record of the process that a node runs.
+    pub fn add_boot(&mut self, index: NodeIndex) {
+        let node = &self.nodes[index];
         let Some(process) = &node.process else { return };
-        let progress = process.engine.handles().progress;
-        let first_event = self.history.len();
         self.boots.push(Boot {
             node: index,
             memory: node.memory,
-            progress,
-            first_event,
+            progress: process.engine.handles().progress,
+            first_event: self.history.len(),
             met: BTreeMap::new(),
             kept_drain: None,
-            was_restarted: false,
-            was_saved: false,
-            knows_too_little: false,
-            missed_members: false,
-            shared_drains: [0; 2],
             has_touched_pair: false,
-            is_refused: false,
-            fetched_ms: 0,
             retried_ms: 0,
             retried_max_ms: 0,
         });
-        self.note(|| format!("node {index} starts as process {number}"));
-        self.at(self.now_ms, Event::Wake(index));
     }
 
     /// Ends a process. Frames that it has sent still arrive. `keeps`: whether the disk survives.
@@ -206,16 +202,6 @@ impl World<'_> {
         }
     }
 
-    /// Empties a disk that was replaced by an older copy if nobody would notice that. Operators are
-    /// told to do so.
-    fn lose_unnoticed_copy(&mut self, index: NodeIndex) {
-        let Some(before) = self.nodes[index].went_back_at.take() else { return };
-        let mut running = self.nodes.iter().filter_map(|node| node.process.as_ref());
-        if running.all(|process| process.number >= before) {
-            self.lose_disk(index);
-        }
-    }
-
     /// Restores the copy that was taken of the node's disk. Everything written since is lost.
     fn go_back(&mut self, index: NodeIndex) -> Result<(), String> {
         if self.nodes[index].copy.is_none() {
@@ -227,14 +213,8 @@ impl World<'_> {
         self.memories[self.nodes[index].memory - 1].is_lost = true;
         self.survival.lost(index, self.now_ms);
         let node = &mut self.nodes[index];
-        let boot = |disk: &Option<Disk>| disk.as_ref().map(|disk| disk.process);
-        // The others know only the runs that have met one of them.
-        let mut later = self.boots.iter().skip(node.copied_at).filter(|it| it.node == index);
-        let is_last_run = boot(&node.disk) == boot(&node.copy) || later.all(|it| it.met.is_empty());
-        node.went_back_at = is_last_run.then_some(node.copied_at);
         node.disk = node.copy.as_ref().map(Disk::copy);
-        let copied_from = boot(&node.copy).map(|process| self.boots[process].memory);
-        self.memories.push(MemoryFate { is_lost: false, copied_from });
+        self.memories.push(MemoryFate::default());
         node.memory = self.memories.len();
         Ok(())
     }
@@ -286,7 +266,6 @@ impl World<'_> {
         }
         process.engine.tick(&process.keyspace, now);
         process.engine.flush(&process.keyspace, now);
-        self.boots.iter_mut().filter(|it| it.node == index).for_each(|it| it.was_saved = true);
         process.engine.persistence().begin_snapshot();
         process.take(now);
         let memory = process.engine.durability().replica_state_record();
@@ -401,20 +380,35 @@ impl World<'_> {
         }
     }
 
-    /// Does what the log of a removed node asks for if it has met nodes that do not know each
-    /// other: introduces them.
-    pub fn introduce_unmet_nodes(&mut self) {
-        let processes = self.nodes.iter_mut().filter_map(|node| node.process.as_mut());
-        let processes: Vec<_> = processes.collect();
-        let addresses: Vec<_> =
-            processes.iter().map(|it| it.engine.settings().address.clone()).collect();
-        if processes.iter().any(|process| self.boots[process.number].is_refused) {
-            self.tolerance.count_once(Allowance::Introduced);
-            for process in processes {
-                addresses
-                    .iter()
-                    .for_each(|address| _ = process.engine.administration().meet(address.clone()));
+    /// Does what the log of a node asks for that stays out: chooses the largest side, and starts
+    /// all other nodes with empty directories.
+    pub fn empty_outsiders(&mut self) -> Result<(), String> {
+        let status = |index: NodeIndex| {
+            let process = self.nodes[index].process.as_ref()?;
+            Some((index, process.engine.inspection().status_without_keys(self.now(index))))
+        };
+        let running: Vec<_> = (0..NODES_MAX).filter_map(status).collect();
+        let side_of = |(index, status): &(NodeIndex, Status)| {
+            let reached = status.peers.iter().filter(|peer| peer.is_reached());
+            let side = reached.map(|peer| peer.node.get() as usize - 1).chain([*index]);
+            (status.standoff.is_none(), side.collect::<Vec<_>>())
+        };
+        let chosen = running.iter().map(side_of).max_by_key(|(is_in, side)| (*is_in, side.len()));
+        let Some((_, side)) = chosen.filter(|_| running.iter().any(|it| it.1.standoff.is_some()))
+        else {
+            return Ok(());
+        };
+        self.tolerance.count_once(Allowance::StaysOut);
+        let others: Vec<_> =
+            running.iter().map(|it| it.0).filter(|it| !side.contains(it)).collect();
+        self.note(|| format!("an operator empties the nodes {others:?}"));
+        others.iter().try_for_each(|index| self.end(*index, false))?;
+        for index in others {
+            self.start(index);
+            if let Some(process) = &mut self.nodes[index].process {
+                process.engine.administration().meet(address_of(side[0]));
             }
         }
+        Ok(())
     }
 }

@@ -23,11 +23,6 @@ pub struct Node {
     pub disk: Option<Disk>,
     /// The copy of the disk that was taken last.
     pub copy: Option<Disk>,
-    /// Number of processes that had begun when the copy was taken.
-    pub copied_at: usize,
-    /// That number, if the disk was replaced by a copy from the same boot. Later processes may
-    /// never have had a report of that boot, and then cannot tell that the copy is old.
-    pub went_back_at: Option<usize>,
     /// Offset of the wall clock from virtual time.
     pub offset_ms: i64,
     /// The latest Unix time that the wall clock has shown before it jumped.
@@ -51,8 +46,6 @@ pub struct Process {
     pub number: usize,
     /// The node incarnation that the engine had at the last look.
     pub incarnation: u64,
-    /// The replica as which it wrote then.
-    pub replica: Replica,
     /// The incarnation as which it has first compared itself with a node that answers clients.
     pub compared_as: Option<u64>,
     pub wake_ms: u64,
@@ -74,8 +67,6 @@ impl Node {
             process: None,
             disk: None,
             copy: None,
-            copied_at: 0,
-            went_back_at: None,
             jumped_from_ms: 0,
             offset_ms: setting.skew_ms.get(index).copied().unwrap_or_default(),
             is_gone: false,
@@ -154,13 +145,12 @@ impl Node {
             false => engine.persistence().suspend_journal(now.wall_ms),
         }
         keyspace.converter().rewrite_as(engine.identity().writes_as(), now.wall_ms.get());
-        let (incarnation, replica) = (engine.settings().incarnation, engine.identity().replica());
+        let incarnation = engine.settings().incarnation;
         let mut process = Process {
             engine,
             keyspace,
             number,
             incarnation,
-            replica,
             compared_as: None,
             wake_ms: now_ms,
             expired_ms: now_ms,
@@ -296,7 +286,6 @@ fn settings(setting: &Setting, replica: Replica, incarnation: u64) -> Replicatio
         tick_ms: setting.tick_ms,
         window_bytes: setting.window_bytes,
         unsent_kept_ms: setting.unsent_kept_ms,
-        notes_max: setting.notes_max,
         garbage_budget_bytes: setting.garbage_budget_bytes,
         // The oracle traces each counter cell to its commands. `ageing` has schedules that fold.
         folds_writers: false,

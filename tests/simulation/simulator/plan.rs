@@ -49,7 +49,6 @@ pub struct Setting {
     /// Interval between two steps of a snapshot.
     pub snapshot_step_ms: u64,
     pub window_bytes: usize,
-    pub notes_max: usize,
     pub garbage_budget_bytes: u64,
     /// Whether a tiny window comes with pages so small that two members are a large collection.
     pub has_tiny_pages: bool,

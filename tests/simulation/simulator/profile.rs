@@ -28,8 +28,6 @@ pub struct Profile {
     pub skew_max_ms: u64,
     /// Window sizes, one of which is drawn.
     pub window_bytes: [usize; 4],
-    /// Maximum number of keys that a node remembers of the batches that it had to drop.
-    pub notes_max: usize,
     /// Number of groups that divide the keys.
     pub groups: usize,
     /// Whether the nodes are in up to three regions, and links stay cut for long enough to tunnel.
@@ -152,7 +150,6 @@ impl Profile {
         durable_permille: 400,
         skew_max_ms: 300,
         window_bytes: [0, 500, LARGE_WINDOW_BYTES, LARGE_WINDOW_BYTES],
-        notes_max: 1_000,
         groups: 1,
         has_regions: false,
     };
@@ -215,7 +212,6 @@ impl Profile {
             // With 500 ms a snapshot takes longer than it takes to collect tombstones.
             snapshot_step_ms: [40, 500][seed as usize % 2],
             window_bytes: random.pick(&self.window_bytes),
-            notes_max: self.notes_max,
             garbage_budget_bytes: if self.trouble.absent > 0 { 0 } else { u64::MAX },
             has_tiny_pages: seed % 5 < 3,
             unsent_kept_ms: 0,

@@ -155,8 +155,17 @@ pub const AWAY_AND_RESTARTED: Profile = Profile {
     ..Profile::ALL
 };
 
-/// Nodes that are away for so long that they no longer know in detail which writes they had sent.
-pub const AWAY_FOR_LONG: Profile = Profile { notes_max: 2, ..AWAY };
+/// Nodes that start from old copies of their disks, while others are restarted, too.
+pub const OLD_COPIES: Profile = Profile {
+    mix: Mix { count: 40, insert: 10, remove: 5, delete: 30, ..Mix::NONE },
+    trouble: Troubles { back: 30, halt: 20, ..Troubles::NETWORK },
+    troubles: (2, 6),
+    names: 2,
+    span_ms: (6_000, 14_000),
+    commands: (40, 120),
+    durable_permille: 1_000,
+    ..Profile::ALL
+};
 
 /// Nodes that are removed, come back and lose their data, in any order.
 pub const AWAY_AND_EMPTIED: Profile = Profile {

@@ -20,10 +20,8 @@ const DROPPED_MAX: usize = 10;
 #[derive(Clone, Debug)]
 pub enum Doubt {
     /// Candidates for the last drain that the process sent to others, latest first. Later drains
-    /// are missing or, if the node rejoined after it was removed, came with it.
+    /// are missing.
     HandedOn(Vec<u64>),
-    /// The same for a node that has rejoined, if its later drains may be missing as well.
-    Late(Vec<u64>),
     /// The drains that may be missing although later ones were sent: they fell out of the window,
     /// which matters for sets and hashes, of which a batch has only the changes; or the node that
     /// has the later ones was met after them. A later batch of the key may bring their removals.
@@ -46,7 +44,7 @@ pub struct Room {
 impl Doubt {
     fn choices(&self) -> usize {
         match self {
-            Doubt::HandedOn(cuts) | Doubt::Late(cuts) => cuts.len(),
+            Doubt::HandedOn(cuts) => cuts.len(),
             Doubt::Dropped(drains) => 2 << drains.len().min(DROPPED_MAX),
             Doubt::Began => 2,
             Doubt::Alone => 4,
@@ -55,9 +53,8 @@ impl Doubt {
 
     fn is_allowed(&self, world: &World<'_>) -> bool {
         world.tolerance.allows(match self {
-            // `is_certain` and `not_handed_on` ask for the allowances of each event.
+            // `is_certain` asks for the allowances of each event.
             Doubt::HandedOn(_) => return true,
-            Doubt::Late(_) => Allowance::LateUnsureWrite,
             Doubt::Dropped(_) => Allowance::SkippedBatch,
             Doubt::Began => Allowance::NextIncarnation,
             Doubt::Alone => Allowance::WrittenAlone,
@@ -82,7 +79,7 @@ impl Room {
     /// Adds that each drain may be missing which a boot made before a node met it. By R4, that node
     /// gets only its later batches.
     pub fn with_unmet(mut self, boot: usize, world: &World<'_>) -> Room {
-        let open = (0..world.last_meeting(boot)).filter(|id| !world.is_sure(*id));
+        let open = (0..world.last_meeting(boot)).filter(|id| !world.is_certain(*id));
         let origins = open.map(|id| world.history.event(id).origin);
         let drains: BTreeSet<u64> =
             origins.filter(|it| it.process == boot).map(|it| it.drain).collect();
@@ -104,7 +101,6 @@ impl Room {
                         drains.iter().copied().filter(|drain| here.contains(drain)).collect();
                     doubts.extend((!here.is_empty()).then_some((*boot, Doubt::Dropped(here))));
                 }
-                Doubt::Late(_) => {}
                 Doubt::Began => {
                     let is_open = { events }.any(|(_, event)| event.is_loose);
                     doubts.extend(is_open.then_some((*boot, Doubt::Began)));
@@ -140,21 +136,20 @@ impl Room {
 impl Doubt {
     fn fate(&self, id: EventId, event: &Event, at: usize, world: &World<'_>) -> Fate {
         match self {
-            Doubt::HandedOn(cuts) if event.origin.drain > cuts[at] => match world.is_sure(id) {
+            Doubt::HandedOn(cuts) if event.origin.drain > cuts[at] => match world.is_certain(id) {
                 true => Fate::Counts,
-                false => not_handed_on(id, world),
+                false => Fate::Missing,
             },
             Doubt::Dropped(drains) => {
                 let drains = &drains[..drains.len().min(DROPPED_MAX)];
                 let is_it = drains.iter().position(|drain| *drain == event.origin.drain);
                 match is_it.is_some_and(|index| at & (1 << index) != 0) {
-                    true if world.is_sure(id) => Fate::Counts,
+                    true if world.is_certain(id) => Fate::Counts,
                     true if at >> drains.len() != 0 && is_repeated(event, world) => Fate::Counts,
-                    true => not_handed_on(id, world),
+                    true => Fate::Missing,
                     false => Fate::Counts,
                 }
             }
-            Doubt::Late(cuts) if at > 0 && event.origin.drain > cuts[at] => Fate::Recreated,
             Doubt::Began if at == 1 && event.is_loose => Fate::Recreated,
             Doubt::Alone if at == 1 && event.is_alone => Fate::Apart,
             Doubt::Alone if at == 2 && event.is_alone => Fate::Recreated,
@@ -184,21 +179,7 @@ fn is_repeated(event: &Event, world: &World<'_>) -> bool {
         && world.history.of(event.key_id).any(is_later)
 }
 
-/// The fate of an event that its process had not sent to others.
-fn not_handed_on(id: EventId, world: &World<'_>) -> Fate {
-    match world.history.has_returned(id) && world.is_certain(id) {
-        true if world.tolerance.allows(Allowance::LateWrite) => Fate::Recreated,
-        true => Fate::Counts,
-        false => Fate::Missing,
-    }
-}
-
 impl World<'_> {
-    /// Whether the event must be found exactly where it was written.
-    fn is_sure(&self, id: EventId) -> bool {
-        self.is_certain(id) && !self.history.has_returned(id)
-    }
-
     /// The length of the history when the last of the other processes met this one.
     pub fn last_meeting(&self, boot: usize) -> EventId {
         self.boots.iter().filter_map(|it| it.met.get(&boot).copied()).max().unwrap_or(0)
@@ -228,17 +209,11 @@ impl World<'_> {
     fn cuts_in(&self, key_id: KeyId, boot: usize, cuts: &[u64]) -> Vec<(usize, Doubt)> {
         let events = self.history.of(key_id).filter(|(_, event)| event.origin.process == boot);
         let (events, mut doubts): (Vec<_>, _) = (events.collect(), Vec::new());
-        let certain = events.iter().filter(|(id, _)| self.is_sure(*id));
+        let certain = events.iter().filter(|(id, _)| self.is_certain(*id));
         let certain = certain.map(|(_, event)| event.origin.drain).max();
         let least = cuts.last().copied().max(certain).unwrap_or_default();
-        let open = events.iter().filter(|(id, _)| !self.is_sure(*id));
+        let open = events.iter().filter(|(id, _)| !self.is_certain(*id));
         let open: BTreeSet<u64> = open.map(|(_, event)| event.origin.drain).collect();
-        let is_unsure =
-            |(id, _): &(EventId, &Event)| self.history.has_returned(*id) && !self.is_certain(*id);
-        if events.iter().any(is_unsure) {
-            let cuts = open.iter().rev().copied().chain([0]);
-            doubts.push((boot, Doubt::Late(cuts.collect())));
-        }
         let has_members = use_of(key_id) == Use::Hash
             || self.history.of(key_id).any(|(_, e)| matches!(e.effect, Effect::Insert(..)));
         if has_members
@@ -273,8 +248,8 @@ impl World<'_> {
         for id in 0..self.history.len() {
             let event = self.history.event(id);
             let (certain, open) = drains.entry(event.origin.process).or_default();
-            if !self.is_sure(id) {
-                if self.history.has_returned(id) || !is_proven(&event.origin) {
+            if !self.is_certain(id) {
+                if !is_proven(&event.origin) {
                     open.insert(event.origin.drain);
                 }
             } else if is_proven(&event.origin) {

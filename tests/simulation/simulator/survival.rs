@@ -11,13 +11,12 @@ use super::oracle::{EventId, KeyContents, Origin, record_amendment};
 use super::plan::NodeIndex;
 use super::reading::state;
 use super::types::witnessed;
-use super::world::{Boot, World};
+use super::world::{Event, MemoryFate, World};
 use headcount_replication::Copies;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-/// A boot and its node incarnation. A node that rejoins after it was removed keeps only its own
-/// contribution, under a new incarnation.
+/// A boot and its node incarnation.
 pub type Holder = (usize, u64);
 
 /// Knowledge about which nodes have which events.
@@ -25,8 +24,6 @@ pub type Holder = (usize, u64);
 pub struct Survival {
     /// The times at which nodes lost their data, and which nodes.
     losses: Vec<(u64, NodeIndex)>,
-    /// Those of the losses in which a removed node has dropped what its group has.
-    returns: Vec<(u64, NodeIndex)>,
     /// The processes that were seen to have an event of a process that has since ended.
     witnesses: BTreeMap<EventId, BTreeSet<Holder>>,
     /// The drain of each process at which it first had a connection to each other one. Of what it
@@ -118,11 +115,6 @@ impl Survival {
         self.emptied.contains(&node)
     }
 
-    /// Whether a node has lost data other than by rejoining.
-    pub fn has_lost_data(&self) -> bool {
-        self.losses.len() > self.returns.len()
-    }
-
     /// Number of nodes that have lost any data that they had confirmed.
     pub fn emptied(&self) -> usize {
         self.emptied.len()
@@ -208,27 +200,32 @@ impl World<'_> {
         Ok(())
     }
 
-    /// Records that the node of a boot rejoins after it was removed. It brings what it had not
-    /// replicated, including the writes of earlier boots with the same data.
-    pub fn come_back(&mut self, boot: usize) {
-        let Boot { memory, node, .. } = self.boots[boot];
-        self.survival.lost(node, self.now_ms);
-        self.survival.returns.push((self.now_ms, node));
-        self.note_emptied(node);
-        (self.boots[boot].first_event, self.boots[boot].is_refused) = (self.history.len(), false);
-        let memories = std::iter::successors(Some(memory), |it| self.memories[it - 1].copied_from);
-        let memories: Vec<usize> = memories.collect();
-        let boots = self.boots.iter().filter(|other| memories.contains(&other.memory)).count();
-        let Boot { knows_too_little, missed_members, .. } = self.boots[boot];
-        for other in 0..self.boots.len() {
-            if memories.contains(&self.boots[other].memory) {
-                self.boots[other].knows_too_little |= knows_too_little;
-                self.boots[other].missed_members |= missed_members;
-                self.boots[other].fetched_ms = u64::MAX;
-                self.boots[other].was_restarted |= boots > 1;
-                self.history.note_return(other);
+    /// Records that a running node has given up its data. That counts as a loss of its disk, and
+    /// its process continues as another boot.
+    pub fn give_up(&mut self, index: NodeIndex) {
+        if let Err(error) = self.look_for_witnesses(index) {
+            self.broken = Some(error);
+        }
+        self.note_emptied(index);
+        self.survival.lost(index, self.now_ms);
+        self.memories.push(MemoryFate::default());
+        let (number, node) = (self.boots.len(), &mut self.nodes[index]);
+        let memory = std::mem::replace(&mut node.memory, self.memories.len());
+        self.memories[memory - 1].is_lost = true;
+        let Some(process) = &mut node.process else { return };
+        let before = std::mem::replace(&mut process.number, number);
+        self.boots[before].kept_drain = Some(0);
+        self.add_boot(index);
+        for connection in self.network.connections.values_mut() {
+            if connection.dialler_process == before {
+                connection.dialler_process = number;
+            }
+            if connection.acceptor_process == Some(before) {
+                connection.acceptor_process = Some(number);
             }
         }
+        self.at(self.now_ms, Event::Written(number));
+        self.at(self.now_ms, Event::Save(number));
     }
 
     /// Whether an event must be present at the end of the run.
@@ -243,35 +240,12 @@ impl World<'_> {
         self.survival.exposed.contains(&id) && self.tolerance.allows(Allowance::LostGroup)
     }
 
-    /// The boots that have received the event's batch, or a later one.
-    pub fn receivers(&self, id: EventId) -> impl Iterator<Item = &Boot> {
-        let (epoch, (_, before)) =
-            (self.history.event(id).origin.epoch, self.survival.acknowledged[id]);
-        let batches = self.survival.batches.iter();
-        let later = batches.filter(move |((_, of), last)| *of == epoch && **last > before);
-        later.map(|((receiver, _), _)| &self.boots[*receiver])
-    }
-
-    /// Whether the event's batch was received, and only by nodes that have lost it since, or have
-    /// given it up in a rejoin.
-    pub fn have_receivers_lost(&self, id: EventId) -> bool {
-        let has_lost = |boot: &Boot| {
-            let has_rejoined = |(at_ms, node): &(u64, NodeIndex)| {
-                *node == boot.node && *at_ms > self.survival.acknowledged[id].0
-            };
-            self.memories[boot.memory - 1].is_lost || self.survival.returns.iter().any(has_rejoined)
-        };
-        self.receivers(id).next().is_some() && self.receivers(id).all(has_lost)
-    }
-
     /// Whether the node that has acknowledged the event still has it.
     fn is_kept(&self, id: EventId) -> bool {
         let origin = self.history.event(id).origin;
         let boot = &self.boots[origin.process];
         match boot.kept_drain {
-            // A node that rejoined had given up only what the other nodes had, so the event exists
-            // if none of them has lost data since.
-            None => !self.history.has_returned(id) || self.losses_since(id).next().is_none(),
+            None => true,
             Some(drain) => !self.memories[boot.memory - 1].is_lost && origin.drain <= drain,
         }
     }
@@ -317,13 +291,7 @@ impl World<'_> {
     fn is_confirmed(&self, id: EventId) -> bool {
         let origin = self.history.event(id).origin;
         let boot = &self.boots[origin.process];
-        // A node that has rejoined may lose its data before it has written all of it again.
-        // The others may lose what it has dropped before it has fetched that.
-        let is_cut_short = self.history.has_returned(id)
-            && (self.memories[boot.memory - 1].is_lost
-                || self.losses_since(id).any(|at_ms| at_ms < boot.fetched_ms));
         boot.progress.kept_by(origin.drain, Copies::Nodes) > self.losses_since(id).count()
-            && !(is_cut_short && self.tolerance.allows(Allowance::LostInRejoin))
     }
 
     /// The times at which other nodes have lost data since an event.
@@ -332,10 +300,7 @@ impl World<'_> {
         // A command that has changed nothing is confirmed by what the nodes had reported earlier.
         let is_idle = self.history.event(id).is_idle();
         let since_ms = if is_idle { 0 } else { self.survival.acknowledged[id].0 };
-        let is_remote_return = move |loss: &&(u64, NodeIndex)| {
-            self.survival.returns.contains(loss) && self.group_of(loss.1) != self.group_of(node)
-        };
-        let lost = self.survival.losses.iter().filter(move |loss| !is_remote_return(loss));
+        let lost = self.survival.losses.iter();
         let lost = lost.filter(move |(at_ms, other)| *at_ms >= since_ms && *other != node);
         lost.map(|(at_ms, _)| *at_ms)
     }

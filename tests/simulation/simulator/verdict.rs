@@ -14,8 +14,8 @@ use headcount_store::{Digest, Mode, Scope};
 
 /// Maximum time until all nodes agree and nothing is pending.
 const QUIET_WITHIN_MS: u64 = 120_000;
-/// Time after which an operator helps a node that cannot rejoin.
-const INTRODUCED_AFTER_MS: u64 = 30_000;
+/// Time after which an operator empties the nodes that stay out.
+const EMPTIED_AFTER_MS: u64 = 30_000;
 const LOOK_EVERY_MS: u64 = 500;
 /// Interval at which nodes without a log take snapshots meanwhile.
 const SAVE_EVERY_MS: u64 = 3_000;
@@ -62,8 +62,8 @@ impl World<'_> {
             if self.now_ms >= until_ms {
                 return Err(format!("does not come to rest: {why}"));
             }
-            if self.now_ms + QUIET_WITHIN_MS == until_ms + INTRODUCED_AFTER_MS {
-                self.introduce_unmet_nodes();
+            if self.now_ms + QUIET_WITHIN_MS == until_ms + EMPTIED_AFTER_MS {
+                self.empty_outsiders()?;
             }
             // Nodes confirm only what is durable, and collect no tombstones while they take a
             // snapshot.
@@ -264,9 +264,7 @@ impl World<'_> {
                 views.iter().all(|(key_id, view)| self.fits(*key_id, view, &room, choice))
             })
         };
-        // A node that rejoins brings its undelivered writes key by key.
-        let is_promised = !self.history.is_returned(boot)
-            && self.survival.losses() == 1
+        let is_promised = self.survival.losses() == 1
             && self.survival.emptied() == 1
             && self.has_delivered_in_order(boot);
         // A key that fits no cut even alone has been counted under another allowance.
@@ -332,13 +330,7 @@ impl World<'_> {
     fn expected(&self, key_id: KeyId, room: &Room, choice: usize, spent: Spent) -> View {
         let fate = |id: EventId| room.fate(id, choice, self);
         let wall_ms = self.wall_ms();
-        let choice = Choice {
-            spent,
-            fate: &fate,
-            is_present: &|id| room.excuses.is_present(id),
-            may_come_back: &|id| self.may_come_back(id) || self.may_be_revived(id),
-            replaced: &|incarnation| room.excuses.replaced(incarnation, choice),
-        };
+        let choice = Choice { spent, fate: &fate, is_present: &|id| room.excuses.is_present(id) };
         expect(&self.history, key_id, wall_ms, choice)
             .collected(&self.history, wall_ms)
             .view(&self.history, wall_ms)
@@ -359,9 +351,6 @@ fn waits_for_nothing(status: &Status, nodes: usize, kept: usize) -> Result<(), S
     }
     if status.keys_waiting > 0 {
         return Err(format!("{} keys are not drained", status.keys_waiting));
-    }
-    if status.keys_in_doubt > 0 {
-        return Err(format!("{} keys are in doubt", status.keys_in_doubt));
     }
     match status.tombstones_waiting {
         waiting if waiting as usize <= kept => Ok(()),

@@ -60,29 +60,15 @@ pub struct Boot {
     /// another one.
     pub memory: usize,
     pub progress: Arc<DrainProgress>,
-    /// Length of the history when the process started or rejoined. The process has earlier events
+    /// Length of the history when the process started. The process has earlier events
     /// only from its disk or from other nodes.
     pub first_event: EventId,
     /// For each process that has connected to this one, the length of the history at that time.
     pub met: BTreeMap<usize, EventId>,
     /// Once the process has ended: the last of its drains that its node still has.
     pub kept_drain: Option<u64>,
-    /// Whether the node had been restarted with this data when it rejoined.
-    pub was_restarted: bool,
-    /// Whether the log may lack this boot's batches, because a snapshot has replaced them.
-    pub was_saved: bool,
-    /// Whether the node was refused as removed and not told exactly what the members had.
-    pub knows_too_little: bool,
-    /// Whether a refusal has named members that were absent.
-    pub missed_members: bool,
-    /// The last drain that all members had confirmed at the latest look, and at the one before.
-    pub shared_drains: [u64; 2],
     /// Whether the process has written to one key of the pair alone.
     pub has_touched_pair: bool,
-    /// Whether the node was refused as removed, and has not rejoined yet.
-    pub is_refused: bool,
-    /// When the node had fetched the data of all members again, if it has rejoined since this boot.
-    pub fetched_ms: u64,
     /// For how long the current write to the disk has been repeated.
     pub retried_ms: u64,
     /// The longest such time of any write.
@@ -93,8 +79,6 @@ pub struct Boot {
 #[derive(Clone, Debug, Default)]
 pub struct MemoryFate {
     pub is_lost: bool,
-    /// The data set of which this one is a restored copy.
-    pub copied_from: Option<usize>,
 }
 
 pub struct World<'p> {

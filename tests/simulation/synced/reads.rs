@@ -30,7 +30,7 @@ pub enum Trouble {
     /// The node loses its disk while one peer does not get its writes, which the others have.
     /// It is removed unless it starts again soon.
     WipeBehindCut,
-    /// The node is cut off and removed, and rejoins.
+    /// The node is cut off and removed, and joins again empty.
     Remove,
     /// The run has two groups, and the keys move in each episode.
     Move,
@@ -60,6 +60,13 @@ struct Removed {
     process: usize,
     incarnation: u64,
     kept_drain: u64,
+}
+
+impl Removed {
+    /// Whether no member had confirmed a write of the removed node.
+    fn has_alone(&self, write: &Write) -> bool {
+        self.process == write.process && write.drain > self.kept_drain
+    }
 }
 
 struct Run<'p> {
@@ -239,18 +246,18 @@ impl Run<'_> {
             }
             self.world.run_until(self.world.now_ms + STEP_MS)?;
             self.finish_reads()?;
-            self.removed = self.removed.filter(|it| !self.has_rejoined(it));
+            if let Some(removed) = self.removed.filter(|it| self.has_given_up(it)) {
+                self.writes.iter_mut().for_each(|it| it.is_lost |= removed.has_alone(it));
+                self.removed = None;
+            }
         }
         Ok(())
     }
 
-    /// Whether a member has admitted the removed node's next incarnation.
-    fn has_rejoined(&self, removed: &Removed) -> bool {
-        self.world.nodes[removed.node].process.as_ref().is_some_and(|it| {
-            let peers =
-                || it.engine.inspection().status_without_keys(self.world.now(removed.node)).peers;
-            it.incarnation != removed.incarnation && peers().iter().any(|peer| peer.out_up())
-        })
+    /// Whether the removed node has given up its data.
+    fn has_given_up(&self, removed: &Removed) -> bool {
+        let process = self.world.nodes[removed.node].process.as_ref();
+        process.is_some_and(|it| it.incarnation != removed.incarnation)
     }
 
     fn write(&mut self, node: NodeIndex, key: &'static str) {
@@ -286,10 +293,7 @@ impl Run<'_> {
         let keys =
             process.keyspace.open(name, Mode::Exclusive, self.world.now(*node).wall_ms.get());
         let set = keys.set(name).expect("a set");
-        let is_away = |write: &Write| {
-            read.removed
-                .is_some_and(|it| it.process == write.process && write.drain > it.kept_drain)
-        };
+        let is_away = |write: &Write| read.removed.is_some_and(|it| it.has_alone(write));
         let is_missing = |(index, write): &(usize, &Write)| {
             write.key == key
                 && !(write.is_lost || is_away(write))

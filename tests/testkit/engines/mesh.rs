@@ -206,9 +206,11 @@ impl Mesh {
                 let slow = self.slow.as_mut().filter(|slow| slow.connection == connection);
                 match slow.filter(|slow| slow.kind == frame.kind() || !slow.on_its_way.is_empty()) {
                     Some(slow) => slow.on_its_way.push_back(frame),
-                    None => {
-                        deliver(&frame, &mut self.nodes[to], connection, ms);
+                    None if super::try_to_deliver(&frame, &mut self.nodes[to], connection, ms) => {
                         arrived += 1;
+                    }
+                    None => {
+                        [from, to].iter().for_each(|it| self.nodes[*it].closed(&[connection], ms))
                     }
                 }
             }

@@ -5,8 +5,8 @@ pub mod mesh;
 use headcount_base::{MonoMs, NodeId, UnixMs};
 use headcount_crdt::Key;
 use headcount_replication::{
-    ConnectionId, EncodedFrame, FrameReader, FrameWriter, Now, PeerRefusal, ReplicaState,
-    ReplicationEngine, ReplicationSettings,
+    ConnectionId, EncodedFrame, FrameReader, FrameWriter, InputFault, Now, PeerRefusal,
+    ReplicaState, ReplicationEngine, ReplicationSettings,
 };
 use headcount_store::{ChangeHistory, KeyRef, Keyspace, Mode};
 
@@ -116,7 +116,6 @@ pub fn settings(node: u32, memory: u32) -> ReplicationSettings {
         window_bytes: WINDOW_BYTES,
         // Tests make gaps by a small window.
         unsent_kept_ms: 0,
-        notes_max: 1 << 20,
         garbage_budget_bytes: 16 << 20,
         folds_writers: true,
         page: headcount_replication::PageSize::USUAL,
@@ -147,12 +146,7 @@ pub fn dial(
     match to.engine.handshakes().accept(connection, mine, at(ms)) {
         Ok(resume) => from.engine.handshakes().opened(connection, &address, theirs, resume, at(ms)),
         Err(refusal) => {
-            from.engine.handshakes().refused(
-                &from.keyspace,
-                &address,
-                Some(refusal.clone()),
-                at(ms),
-            );
+            from.engine.handshakes().refused(&address, Some(refusal.clone()), at(ms));
             Err(refusal)
         }
     }
@@ -185,11 +179,18 @@ pub fn encode<'f>(
 
 /// Delivers a frame that was sent on `connection`.
 pub fn deliver(frame: &EncodedFrame, to: &mut Node, connection: ConnectionId, ms: u64) {
+    assert!(try_to_deliver(frame, to, connection, ms), "the connection is closed");
+}
+
+/// Like [`deliver`], but returns false if the receiver has closed the connection.
+fn try_to_deliver(frame: &EncodedFrame, to: &mut Node, connection: ConnectionId, ms: u64) -> bool {
     let mut reader = FrameReader::new(1 << 30);
     reader.push(&frame.encode(0));
     let frame = reader.next_frame().expect("a good frame").expect("a whole one");
-    let received = to.engine.receive(&to.keyspace, connection, &frame, at(ms));
-    received.expect("it is understood");
+    match to.engine.receive(&to.keyspace, connection, &frame, at(ms)) {
+        Err(InputFault::Superseded) => false,
+        received => received.map(|_| true).expect("it is understood"),
+    }
 }
 
 /// Runs two nodes that are connected by `connections` over a range of time.

@@ -6,7 +6,7 @@ use crate::shared::cluster_members::ranges_text;
 use crate::shared::role::ReportedRole;
 use headcount_base::NodeId;
 use headcount_node::{Node, reported_primary};
-use headcount_replication::{GroupStatus, Health, PeerStatus, RosterEntry, Status};
+use headcount_replication::{GroupStatus, Health, PeerStatus, RosterEntry, Standoff, Status};
 use headcount_store::ClaimKind;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -117,14 +117,18 @@ fn write(status: &Status, clock_warning_ms: u64, report: &mut InfoReport) {
     write_groups(status, report);
     let skewed = |peer: &&PeerStatus| peer.clocks_differ_ms > clock_warning_ms;
     report.field("clocks_off", status.peers.iter().filter(skewed).count());
-    let awaited: Vec<String> = status.awaited.iter().map(|node| format!("{node:08x}")).collect();
+    let awaited = match &status.standoff {
+        Some(Standoff::Awaits(nodes)) => &nodes[..],
+        _ => &[],
+    };
+    let awaited: Vec<String> = awaited.iter().map(|node| format!("{node:08x}")).collect();
     report.field("rejoin_waits_for", awaited.join(","));
     report.field("data_age_ms", status.data_age_ms);
     report.field("view_agreed", status.view_agreed);
     report.field("stream_batches", status.stream_batches);
     report.field("window_bytes", status.window_bytes);
     report.field("keys_waiting", status.keys_waiting);
-    report.field("keys_in_doubt", status.keys_in_doubt);
+    report.field("keys_in_doubt", 0u64);
     report.field("tombstones_waiting", status.tombstones_waiting);
     report.field("garbage_bytes", status.garbage.bytes);
     report.field("garbage_bounded", u8::from(status.garbage.is_bounded));

@@ -11,10 +11,6 @@
 //!
 //! A body that would begin with two zeros is *bare*: it has only its value. That means that the
 //! first replica wrote the member when it created the collection.
-//!
-//! If this node has incremented the value since the last delta, the body may also hold the earlier
-//! value, the baseline. The value is then preceded by its length, and followed by the kind and the
-//! bytes of the baseline.
 
 use super::value::{PackedValue, Packer, Unpacker};
 use crate::collection::Value;
@@ -31,8 +27,6 @@ pub(super) const REPLICA_MASK: u8 = 0b111;
 pub(super) const FAR_REPLICA: u8 = REPLICA_MASK;
 pub(super) const HAS_DEADLINE: u8 = 1 << 3;
 pub(super) const HAS_MORE_DOTS: u8 = 1 << 4;
-/// The flag in the first dot that says that the body has a baseline.
-const HAS_BASELINE: u8 = 1 << 5;
 /// The two highest bits of the first dot hold the kind of the value.
 const KIND_SHIFT: u32 = 6;
 
@@ -161,23 +155,16 @@ impl<'a> RecordBody<'a> {
 
     #[inline]
     pub(in crate::collection) fn value(self) -> PackedValue<'a> {
-        self.values(&self.0[self.dots_len()..]).0
+        self.value_in(&self.0[self.dots_len()..])
     }
 
     /// The value, of which `rest` are the bytes after the dots.
     #[inline]
     pub(super) fn value_in(self, rest: &'a [u8]) -> PackedValue<'a> {
-        self.values(rest).0
-    }
-
-    /// The value before this node's unsent increments, if the body stores that.
-    pub(in crate::collection) fn baseline(self) -> Option<PackedValue<'a>> {
-        self.has_baseline().then(|| self.values(&self.0[self.dots_len()..]).1)?
-    }
-
-    #[inline(always)]
-    pub(in crate::collection) fn has_baseline(self) -> bool {
-        self.first() & HAS_BASELINE != 0
+        PackedValue {
+            kind: self.first() >> KIND_SHIFT,
+            bytes: if self.0.is_empty() { self.1 } else { rest },
+        }
     }
 
     /// Appends the dots, with `new` in place of that of its replica. Returns the dot that it has
@@ -223,14 +210,6 @@ impl<'a> RecordBody<'a> {
         false
     }
 
-    /// Appends a copy of the body without its baseline.
-    pub(in crate::collection) fn append_without_baseline(self, out: &mut Vec<u8>) {
-        let (dots, rest) = self.0.split_at(self.dots_len());
-        out.push(self.first() & !HAS_BASELINE);
-        out.extend_from_slice(dots.get(1..).unwrap_or(&[0]));
-        out.extend_from_slice(self.values(rest).0.bytes);
-    }
-
     pub(in crate::collection) fn unpacker(self, header: &'a PackedHeader) -> Unpacker<'a> {
         Unpacker { value: self.value(), latest: self.latest(header), header }
     }
@@ -243,7 +222,7 @@ impl<'a> RecordBody<'a> {
         }
         // The members of a set have nothing to read.
         if size_of::<V>() > 0 {
-            let ((value, _), latest) = (self.values(dots.reader.rest()), tag_of(member.dots()));
+            let (value, latest) = (self.value_in(dots.reader.rest()), tag_of(member.dots()));
             member.value = V::unpack(&Unpacker { value, latest, header });
         }
         member
@@ -339,20 +318,6 @@ impl<'a> RecordBody<'a> {
             }
         }
     }
-
-    /// Splits the bytes after the dots into the value and the baseline.
-    #[inline]
-    fn values(self, rest: &'a [u8]) -> (PackedValue<'a>, Option<PackedValue<'a>>) {
-        let kind = self.first() >> KIND_SHIFT;
-        if !self.has_baseline() {
-            let bytes = if self.0.is_empty() { self.1 } else { rest };
-            return (PackedValue { kind, bytes }, None);
-        }
-        let mut reader = Reader::new(rest);
-        let bytes = reader.bytes().unwrap_or_default();
-        let before = reader.byte().unwrap_or_default();
-        (PackedValue { kind, bytes }, Some(PackedValue { kind: before, bytes: reader.rest() }))
-    }
 }
 
 /// Appends the body of a member. Returns `None` if the member has a dead dot, a replica that the
@@ -360,7 +325,6 @@ impl<'a> RecordBody<'a> {
 pub(in crate::collection) fn append<V: Value>(
     out: &mut Vec<u8>,
     member: &Member<V>,
-    baseline: Option<PackedValue<'_>>,
     header: &PackedHeader,
 ) -> Option<()> {
     let (first, last) = (out.len(), member.dots().len().checked_sub(1)?);
@@ -369,7 +333,7 @@ pub(in crate::collection) fn append<V: Value>(
         let dot = PackedDot { by: header.index_of(dot.replica)?, stamp: dot.stamp, expiry };
         dot.append(out, if at < last { HAS_MORE_DOTS } else { 0 }, header.base);
     }
-    append_value(out, first, baseline, |out| {
+    append_value(out, first, |out| {
         member.value.pack(&mut Packer { out, latest: tag_of(member.dots()), header })
     })
 }
@@ -378,22 +342,10 @@ pub(in crate::collection) fn append<V: Value>(
 pub(in crate::collection) fn append_value(
     out: &mut Vec<u8>,
     first: usize,
-    baseline: Option<PackedValue<'_>>,
     value: impl FnOnce(&mut Vec<u8>) -> Option<u8>,
 ) -> Option<()> {
-    if baseline.is_some() {
-        out.push(0);
-    }
-    let begin = out.len();
     let kind = value(out)?;
     out[first] |= kind << KIND_SHIFT;
-    if let Some(PackedValue { kind, bytes }) = baseline {
-        // The length has to fit into the one byte of a varint that was reserved for it.
-        out[begin - 1] = u8::try_from(out.len() - begin).ok().filter(|len| *len < 0x80)?;
-        out[first] |= HAS_BASELINE;
-        out.push(kind);
-        out.extend_from_slice(bytes);
-    }
     Some(())
 }
 

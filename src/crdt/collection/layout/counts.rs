@@ -28,7 +28,6 @@ pub(in crate::collection) struct PackedCount {
     /// own end.
     stamp: Range<usize>,
     sums: Range<usize>,
-    dots_end: usize,
     end: usize,
 }
 
@@ -97,9 +96,8 @@ impl PackedRecord<'_> {
         let mut cells = PackedCells::of(body.value_in(dots.rest()), base)?;
         (usize::from(cells.left) >= writers).then_some(())?;
         let ((written, stamp), (cell, sums), dots_end) = (own?, cells.cell_of(by)?, at(&dots));
-        let value_at = dots_end + usize::from(body.has_baseline());
-        let sums = value_at + sums.start..value_at + sums.end;
-        Some(PackedCount { written, cell, created: cells.created, stamp, sums, dots_end, end })
+        let sums = dots_end + sums.start..dots_end + sums.end;
+        Some(PackedCount { written, cell, created: cells.created, stamp, sums, end })
     }
 
     /// Writes the record and its length with another stamp and other sums for a count that it has.
@@ -124,11 +122,6 @@ impl PackedRecord<'_> {
         }
         out[at..].copy_from_slice(&self.0[from..]);
         out[0] = len as u8;
-        if self.body().has_baseline() {
-            let value_len = &mut out[1 + known.dots_end + stamp_len - known.stamp.len()];
-            let changed = usize::from(*value_len) + sums_len - known.sums.len();
-            *value_len = u8::try_from(changed).ok().filter(|len| *len < 0x80)?;
-        }
         Some(out)
     }
 }

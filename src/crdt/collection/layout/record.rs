@@ -8,7 +8,6 @@
 //! | | the dots and the value ([`body`]) |
 
 use super::body::{self, PackedDot, PackedHeader, RecordBody, tag_of};
-use super::value::PackedValue;
 use crate::collection::Value;
 use crate::collection::member::Member;
 use either::Either;
@@ -146,13 +145,10 @@ pub(in crate::collection) fn append<V: Value>(
     out: &mut Vec<u8>,
     name: &[u8],
     member: &Member<V>,
-    baseline: Option<PackedValue<'_>>,
     header: &PackedHeader,
 ) -> Option<()> {
     let pack_name = |out: &mut Vec<u8>| V::pack_name(name, tag_of(member.dots()), out);
-    append_up_to(max_len::<V>(), out, name, pack_name, |out| {
-        body::append(out, member, baseline, header)
-    })
+    append_up_to(max_len::<V>(), out, name, pack_name, |out| body::append(out, member, header))
 }
 
 /// Applies [`RecordBody::renew`] to the short record at `at` in a block. Returns the record's new

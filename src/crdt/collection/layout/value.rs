@@ -3,7 +3,7 @@
 use super::body::{self, PackedHeader};
 use crate::collection::{Member, Value};
 use headcount_base::codec::{Reader, put_signed, put_varint};
-use headcount_base::{Replica, Stamp, Tag};
+use headcount_base::{Stamp, Tag};
 
 /// The bytes of a value, and the kind that says how to read them.
 #[derive(Clone, Copy, Debug)]
@@ -81,16 +81,6 @@ impl<'p> Packer<'p> {
 impl<'p> Unpacker<'p> {
     pub(crate) fn reader(&self) -> Reader<'p> {
         Reader::new(self.value.bytes)
-    }
-
-    /// The stamp to which those in the value are relative.
-    pub(crate) fn base(&self) -> Stamp {
-        self.header.base
-    }
-
-    /// The replica that has this index in the value.
-    pub(crate) fn replica(&self, index: u16) -> Replica {
-        self.header.replica(index)
     }
 
     pub(crate) fn tag(&self, reader: &mut Reader<'_>) -> Tag {

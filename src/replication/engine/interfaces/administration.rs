@@ -5,6 +5,7 @@ use crate::caller::Now;
 use crate::engine::ReplicationEngine;
 use crate::engine::{Departure, LeaveRefusal, LeaveWait};
 use crate::groups::HandingOver;
+use crate::service::LocalData;
 use crate::wire::MemberState;
 use crate::wire::message::ControlMessage;
 use headcount_base::NodeId;
@@ -43,7 +44,7 @@ impl Administration<'_> {
     }
 
     /// Removes a member for CLUSTER FORGET. Returns false if there is no such member. Nothing waits
-    /// for the removed node's confirmation any more, and it can rejoin only as a new incarnation.
+    /// for the removed node's confirmation any more, and its data never merges again.
     pub fn forget(&mut self, node: NodeId) -> bool {
         node != self.engine.settings().node
             && self.engine.remove_member(node, MemberState::Removed, "is removed")
@@ -89,13 +90,17 @@ impl Administration<'_> {
     }
 
     /// Begins CLUSTER RESET on a node without keys. The node leaves the cluster and, a moment
-    /// later, clears its membership view. With `hard` it also takes a new node id.
+    /// later, clears its membership view. With `hard` it also takes a new node id. It refuses
+    /// clients until then, because it would drop their writes.
     pub fn reset(&mut self, keyspace: &Keyspace, hard: bool, now: Now) {
-        // The last batch is read before `leave` drains. Undrained writes may have come after the
-        // command found the node empty, and must survive the reset.
-        let (due_ms, since) = (now.mono_ms + FAREWELL_MS, self.engine.outbound.batch_log().last());
         self.stay(now);
-        self.engine.departure = Some(Departure::Reset { due_ms, hard, since });
+        let engine = &mut *self.engine;
+        engine.gate.close(LocalData::Lacking, now);
+        engine.gate.hold();
+        engine.drain(keyspace, now);
+        let wait_ms = if engine.view.others().next().is_some() { FAREWELL_MS } else { 0 };
+        let since = engine.outbound.batch_log().last();
+        engine.departure = Some(Departure::Reset { due_ms: now.mono_ms + wait_ms, hard, since });
         self.leave(keyspace, now);
     }
 

@@ -1,10 +1,10 @@
 //! Tells what waits for the disk, and describes the state that a restart needs.
 
-use crate::engine::ReplicationEngine;
 use crate::engine::disk::{last_sendable, may_send_to};
+use crate::engine::{Departure, ReplicationEngine};
 use crate::journal::{Journal, JournalRecord, ReplicaState, Unfetched};
-use crate::rejoin::ReplayedBatches;
 use crate::settings::ReplicationSettings;
+use crate::wire::VersionVector;
 use crate::wire::message::TrailingField;
 use headcount_base::Stamp;
 
@@ -45,11 +45,18 @@ impl Durability<'_> {
         let engine = self.engine;
         engine.identity.is_open() && !engine.is_announced()
             || engine.awaits_disk()
+            || self.wants_files_aside()
             || engine.journal.as_ref().is_some_and(|it| it.awaited_drain > engine.stored_drain())
             || engine
                 .peers
                 .outgoing_ids()
                 .any(|(node, _)| !may_send_to(engine.journal.as_ref(), node))
+    }
+
+    /// Whether the node is about to give up its keys, and waits until the files that have them are
+    /// set aside (see [`note_files_aside`](super::Persistence::note_files_aside)).
+    pub fn wants_files_aside(&self) -> bool {
+        matches!(self.engine.departure, Some(Departure::GivingUp { awaits_files: true, .. }))
     }
 
     /// Whether the journal is complete, so that a restart would recover every logged write.
@@ -72,11 +79,11 @@ impl Durability<'_> {
             departures: engine.view.departures.clone(),
             voters: engine.roles.quorum.voters.clone(),
             restored_ms: engine.folding.restored_ms,
-            in_sync_replicas: engine.view.in_sync_replicas().clone(),
             slot_map: engine.view.slot_map().clone(),
-            ends: engine.versions.ends().clone(),
+            unused: VersionVector::new(),
             quorum: engine.view.quorum().to_vec(),
-            unreplicated: engine.rejoining.unreplicated().clone(),
+            stored_writes: Vec::new(),
+            provenance: engine.admission.provenance.clone(),
             collected: engine.collector.record().all(),
             reserved: engine.journal.as_ref().map_or(Stamp::NEVER, Journal::reserved),
             epochs: engine.identity.epochs().clone(),
@@ -88,7 +95,6 @@ impl Durability<'_> {
                 nodes: uncompared.map(|(node, _)| *node).collect(),
             },
             stale_since_ms: None,
-            replayed: ReplayedBatches::default(),
         }
     }
 

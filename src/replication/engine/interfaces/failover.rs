@@ -35,9 +35,6 @@ impl Failover<'_> {
         (engine.roles.settings, engine.roles.review.is_due) = (settings, true);
         engine.merger.quorum_prefixes =
             engine.needs_quorum().then(|| engine.roles.settings.prefixes.clone());
-        let prefixes = engine.merger.quorum_prefixes.as_deref().unwrap_or_default();
-        engine.roles.quorum.voters.served.retain(|prefix| prefixes.contains(prefix));
-        engine.roles.quorum.configured_drain = engine.progress.ticket();
     }
 
     /// Says whether this node refuses writes because of its disk.

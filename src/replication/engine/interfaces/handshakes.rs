@@ -2,14 +2,12 @@
 
 use crate::anti_entropy::SecondRound;
 use crate::caller::{ConnectionId, Dial, Now};
-use crate::engine::ReplicationEngine;
+use crate::engine::{Departure, ReplicationEngine};
 use crate::journal::Journal;
 use crate::peers::PeerState;
-use crate::rejoin;
 use crate::wire::message::ControlMessage;
-use crate::wire::{Awaiting, Greeting, Packet, PeerRefusal, RemovalNotice, Resume, ViewEntry};
+use crate::wire::{Greeting, Lineage, Packet, PeerRefusal, Resume};
 use headcount_base::NodeId;
-use headcount_store::Keyspace;
 
 /// After a connection that has lasted this long, the next dial needs no pause.
 const STEADY_MS: u64 = 1_000;
@@ -35,13 +33,7 @@ impl Handshakes<'_> {
         if is_leaving || (self.engine.peers.has_addresses() && !self.engine.may_connect()) {
             return Vec::new();
         }
-        let (dials, postponed): (Vec<Dial>, Vec<Dial>) =
-            (self.engine.peers.take_dials(self.engine.ticks.woke_ms(), now).into_iter())
-                .partition(|dial| self.engine.identity.may_dial(&dial.address, now));
-        for dial in postponed {
-            self.not_reached(&dial.address, now);
-        }
-        dials
+        self.engine.peers.take_dials(self.engine.ticks.woke_ms(), now)
     }
 
     /// Records that something has answered a dial, so that a handshake begins.
@@ -69,7 +61,8 @@ impl Handshakes<'_> {
     pub fn greeting(&mut self) -> Greeting {
         let engine = &mut *self.engine;
         let clients = engine.notices.latest().clients.clone();
-        engine.identity.greeting(clients, engine.view.met().collect())
+        let lineage = engine.admission.provenance.lineage(&engine.view);
+        engine.identity.greeting(clients, engine.view.incarnations(), lineage)
     }
 
     /// Admits a connection that this node dialled, after its handshake.
@@ -86,16 +79,14 @@ impl Handshakes<'_> {
     ) -> Result<(), PeerRefusal> {
         self.engine.ticks.wake_soon();
         if let Err(refusal) = self.check(&peer, now).and_then(|()| self.check_ready()) {
-            match refusal {
+            match &refusal {
                 PeerRefusal::Myself => self.engine.peers.remove_address(address),
                 _ => self.not_reached(address, now),
             }
+            if matches!(&refusal, PeerRefusal::Verdict(verdict) if verdict.judge_lacks) {
+                self.engine.admission.note_lacking(self.engine.settings().incarnation, peer);
+            }
             return Err(refusal);
-        }
-        // This connection's greeting did not yet ask for this node's removal. The next one will.
-        if self.engine.identity.is_outdated() {
-            self.not_reached(address, now);
-            return Err(PeerRefusal::NotReady);
         }
         if !self.engine.peers.answered(address, peer.node, connection) {
             return Err(PeerRefusal::Superseded);
@@ -141,11 +132,10 @@ impl Handshakes<'_> {
             return Err(PeerRefusal::Databases { dialler: peer.databases, acceptor: databases });
         }
         if let Err(refusal) = self.check(&peer, now) {
-            if matches!(refusal, PeerRefusal::Removed(_) | PeerRefusal::Awaiting(_)) {
-                // All members have to know that this incarnation is removed.
-                let entry = ViewEntry::member(peer.node, peer.incarnation, &peer.address);
-                self.engine.admit(&entry.removed(), now);
-                self.engine.remove_if_set_back(&peer, now);
+            // Only a dialler acts on a verdict, so this node has to dial that one in turn.
+            if matches!(&refusal, PeerRefusal::Verdict(it) if it.judge_lacks && it.objection.is_none())
+            {
+                self.engine.peers.dial_too(&peer.address, peer.node);
             }
             return Err(refusal);
         }
@@ -160,13 +150,7 @@ impl Handshakes<'_> {
     }
 
     /// Records that a dialled peer has refused this node, or could not be reached (`None`).
-    pub fn refused(
-        &mut self,
-        keyspace: &Keyspace,
-        address: &str,
-        refusal: Option<PeerRefusal>,
-        now: Now,
-    ) {
+    pub fn refused(&mut self, address: &str, refusal: Option<PeerRefusal>, now: Now) {
         self.not_reached(address, now);
         match refusal {
             None => self.engine.peers.note_unreachable(address),
@@ -176,13 +160,8 @@ impl Handshakes<'_> {
             Some(PeerRefusal::NotReady | PeerRefusal::Superseded) if self.is_new() => {
                 self.engine.gate.note_progress(now.mono_ms);
             }
-            Some(PeerRefusal::Outdated) => self.engine.mark_outdated(address, now),
-            Some(PeerRefusal::Removed(refusal)) => {
-                self.engine.rejoin_if_possible(keyspace, address, &refusal, &[], now);
-            }
-            Some(PeerRefusal::Awaiting(awaiting)) => {
-                let Awaiting { refusal, away } = &*awaiting;
-                self.engine.rejoin_if_possible(keyspace, address, refusal, away, now);
+            Some(PeerRefusal::Verdict(verdict)) => {
+                self.engine.admission.note_verdict(*verdict);
             }
             _ => {}
         }
@@ -224,38 +203,30 @@ impl Handshakes<'_> {
         if engine.keeps_out(peer) {
             return Err(PeerRefusal::OnProbation);
         }
-        let Err(refusal) = rejoin::check(engine.reports(), peer) else { return Ok(()) };
-        let batch_logs = match &refusal {
-            PeerRefusal::Removed(notice) => &notice.batch_logs,
-            PeerRefusal::Awaiting(awaiting) => &awaiting.refusal.batch_logs,
-            _ => return Err(refusal),
-        };
-        engine.versions.note_refused(peer.node, batch_logs);
-        Err(match refusal {
-            // This node is still fetching its data, so it may just not have reached the members
-            // that seem to be away.
-            PeerRefusal::Awaiting(awaiting) if !engine.gate.is_open() || engine.is_archiving => {
-                PeerRefusal::Removed(Box::new(RemovalNotice { settled: false, ..awaiting.refusal }))
-            }
-            // The refused node needs its whole archive.
-            PeerRefusal::Removed(refusal) if engine.is_archiving => {
-                PeerRefusal::Removed(Box::new(RemovalNotice { settled: false, ..*refusal }))
-            }
-            refusal => refusal,
-        })
+        engine.admission.judge(engine.reports(), peer)
     }
 
     fn check_ready(&mut self) -> Result<(), PeerRefusal> {
-        if self.engine.may_connect() { Ok(()) } else { Err(PeerRefusal::NotReady) }
+        let is_giving_up = matches!(self.engine.departure, Some(Departure::GivingUp { .. }));
+        if !is_giving_up && self.engine.may_connect() { Ok(()) } else { Err(PeerRefusal::NotReady) }
     }
 
     /// Records a peer's current identity and addresses.
     fn meet_peer(&mut self, greeting: &Greeting, now: Now) {
         let engine = &mut *self.engine;
-        let Greeting { node, incarnation, address, boot_id, .. } = greeting;
-        let entry =
-            ViewEntry { boot_id: *boot_id, ..ViewEntry::member(*node, *incarnation, address) };
-        engine.admit(&entry, now);
+        let Greeting { node, boot_id, .. } = greeting;
+        engine.admit(&greeting.entry(), now);
+        let is_of_group = |it: &&Lineage| it.members_of(&engine.settings().group).contains(node);
+        if let Some(lineage) = greeting.lineage.as_ref().filter(is_of_group) {
+            engine.admission.provenance.note_met(&lineage.origins);
+            if engine.admission.provenance.adopt(engine.view.me(), &lineage.confirmed) {
+                let others: Vec<NodeId> = engine.other_members().map(|(node, _)| node).collect();
+                others.into_iter().filter(|it| it != node).for_each(|it| engine.hang_up_if_old(it));
+            }
+        }
+        engine.admission.lacks_in_other_groups |= greeting.lineage.as_ref().is_some_and(|it| {
+            engine.admission.provenance.lacks(engine.view.me(), &engine.versions, &it.confirmed)
+        });
         let known = engine.peers.get(node).map(|peer| (peer.replica(), peer.boot_id()));
         if known != Some((Some(greeting.replica()), *boot_id)) {
             engine.second_round = SecondRound::AfterFirstRounds;
@@ -294,8 +265,11 @@ mod tests {
         let mut engine = ReplicationEngine::new(ReplicationSettings::for_tests(1), 1, now);
         let me = Replica { node: 1, epoch: 1 };
         let keyspace = Keyspace::new(1, me, ChangeHistory::Replicated, now.wall_ms.get());
-        let peer = ReplicaIdentity::new(ReplicationSettings::for_tests(2), 1)
-            .greeting(ClientAddress::default(), Vec::new());
+        let peer = ReplicaIdentity::new(ReplicationSettings::for_tests(2), 1).greeting(
+            ClientAddress::default(),
+            Vec::new(),
+            Default::default(),
+        );
         engine.handshakes().opened(OUT, "b:1", peer.clone(), Resume { delivered: 0 }, now)?;
         engine.handshakes().accept(INCOMING, peer, now)?;
         engine.traffic().heard(INCOMING, now)?;

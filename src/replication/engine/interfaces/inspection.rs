@@ -4,15 +4,14 @@ use crate::caller::Now;
 use crate::engine::ReplicationEngine;
 use crate::engine::catching_up::has_data;
 use crate::groups::SlotTable;
-use crate::outbound::AsOf;
+use crate::outbound::OwnCounts;
 use crate::peers::PeerState;
 use crate::settings::ReplicationSettings;
 use crate::slot_map::SlotMap;
 use crate::status::{CounterReport, Health, PeerStatus, Status};
 use crate::wire::HealthReport;
+use headcount_base::NodeId;
 use headcount_base::clock::MedianClock;
-use headcount_base::decimal::Decimal;
-use headcount_base::{Name, NodeId};
 use headcount_crdt::Key;
 use headcount_store::Keyspace;
 use std::collections::BTreeMap;
@@ -66,12 +65,12 @@ impl<'e> Inspection<'e> {
             is_partial: self.engine.is_partial(),
             is_only_source: self.engine.is_only_source(),
             waits_for_disk: self.engine.durability().is_under_back_pressure(),
-            awaited: self.engine.rejoining.awaited().to_vec(),
+            standoff: self.engine.admission.standoff(now).cloned(),
+            gave_up_ms: self.engine.admission.gave_up_ms,
             view_agreed: self.engine.reports().agreed(),
             stream_batches: batch_log.last(),
             window_bytes: batch_log.bytes() as u64,
             garbage: self.engine.garbage_status(),
-            keys_in_doubt: self.engine.rejoining.waiting() as u64,
             full_resyncs: counts.full_resyncs,
             sync_rounds: counts.rounds,
             keys_pulled: counts.keys_pulled,
@@ -92,23 +91,15 @@ impl<'e> Inspection<'e> {
         now: Now,
     ) -> Option<CounterReport> {
         let (me, batch_log) = (self.engine.me(), self.engine.outbound.batch_log());
-        let (own, report) = match field {
-            None => (state.own(me), CounterReport::of(&state, now.wall_ms)),
-            Some(field) => {
-                let own = state.own_of_field(me, field);
-                (own, CounterReport::of_field(state, field, now.wall_ms))
-            }
-        };
-        let as_of = |seq| match field {
-            None => batch_log.as_of(db, name, &own, seq),
-            Some(field) => batch_log.field_as_of(&(db, Name::from_slice(name)), field, &own, seq),
-        };
-        let unconfirmed = |node, peer| match as_of(self.engine.lacks_none_upto(node, peer)) {
-            AsOf::Unchanged => Some(Decimal::default()),
-            AsOf::Was(before) => Some(own.since(&before)),
-            AsOf::Unknown => None,
-        };
-        let mut report = report?;
+        let of_delta =
+            &|key: &Key| field.map_or_else(|| key.own(me), |it| key.own_of_field(me, it));
+        let own = OwnCounts { db, name, now: of_delta(&state), of_delta };
+        let unconfirmed =
+            |node, peer| own.after(batch_log, self.engine.lacks_none_upto(node, peer));
+        let mut report = match field {
+            None => CounterReport::of(&state, now.wall_ms),
+            Some(field) => CounterReport::of_field(state, field, now.wall_ms),
+        }?;
         report.unconfirmed = self
             .engine
             .other_members()

@@ -2,8 +2,8 @@
 
 use crate::absence::budget_bytes;
 use crate::caller::Now;
-use crate::engine::ReplicationEngine;
 use crate::engine::quorum::stamp_clock_ms;
+use crate::engine::{Departure, ReplicationEngine};
 use crate::journal::{Announced, Claims, RecordGroup, ReplicaState};
 use headcount_base::UnixMs;
 use headcount_log::RedoWriter;
@@ -35,7 +35,7 @@ impl Persistence<'_> {
         engine.close_batch();
         let last = keyspace.last_stamp();
         engine.journal.as_mut()?.reserve(last, stamp_clock_ms(keyspace, now));
-        let mut replica_state = engine.durability().replica_state();
+        let replica_state = engine.durability().replica_state();
         let (stable, swept_ms) = engine.collector.stable();
         let claims = Claims {
             drain: engine.outbound.batch_log().finished(),
@@ -54,8 +54,6 @@ impl Persistence<'_> {
             journal.skip_record_group(claims, &engine.progress);
             return None;
         }
-        engine.identity.note_confirmed(engine.outbound.batch_log().confirmed());
-        replica_state.epochs = engine.identity.epochs().clone();
         let record_group = journal.close_record_group(replica_state, claims);
         engine.report_buffers();
         Some(record_group)
@@ -112,6 +110,15 @@ impl Persistence<'_> {
         }
         engine.report_versions();
         engine.ticks.wake_soon();
+    }
+
+    /// Reports that all that this node has is in files which it will not touch again, so that it
+    /// can start empty.
+    pub fn note_files_aside(&mut self) {
+        if let Some(Departure::GivingUp { awaits_files, .. }) = &mut self.engine.departure {
+            *awaits_files = false;
+            self.engine.ticks.wake_soon();
+        }
     }
 
     /// Reports that the state described by `replica_state` is durable.

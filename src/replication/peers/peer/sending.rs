@@ -8,7 +8,6 @@ use crate::peers::regions::Distance;
 use crate::wire::message::{Ack, ControlMessage, KIND_CONTROL};
 use crate::wire::{EncodedFrame, ReportFrames};
 use headcount_base::{MonoMs, Replica, assert_rule};
-use std::ops::RangeInclusive;
 
 /// How long the acknowledgement of a batch waits for further batches, unless the peer requests it.
 const ACK_DELAY_MS: u64 = 50;
@@ -251,9 +250,14 @@ impl PeerState {
         self.position.has(self.holds(me))
     }
 
-    /// The ranges in which the peer's copy of this node's batch log `me` may end.
-    pub(crate) fn possible_ends(&self, me: Replica) -> [RangeInclusive<u64>; 2] {
-        self.position.possible_ends(self.holds(me))
+    /// The batch of this node's batch log `me` after which the peer may have to be sent batches.
+    pub(crate) fn needs_after(&self, me: Replica) -> u64 {
+        self.position.needs_after(self.holds(me))
+    }
+
+    /// The last batch of this node's batch log `me` of which the peer may have a part.
+    pub(crate) fn reach(&self, me: Replica) -> u64 {
+        self.position.reach(self.holds(me))
     }
 }
 

@@ -15,7 +15,7 @@ pub enum Cause {
     CatchUp,
     /// Nodes collect garbage without an absent member.
     Absence,
-    /// A node was removed and rejoins.
+    /// A node was removed, or runs on an old copy of its disk.
     Removal,
     Bits,
     Streams,
@@ -66,10 +66,8 @@ macro_rules! allowances {
 }
 
 const BITMAPS: &str = "reference/merge-rules.md#bitmaps-and-hyperloglogs";
-const COMES_BACK: &str = "operate/removed-nodes.md#what-can-come-back";
 const DEADLINES: &str = "reference/merge-rules.md#deadlines-and-removals";
 const FAILURES: &str = "concepts/guarantees.md#under-each-fault";
-const LOST: &str = "operate/removed-nodes.md#writes-that-can-be-lost";
 const RETRIES: &str = "reference/once.md#retries-on-another-node";
 const SEVERAL_KEYS: &str = "concepts/failures.md#writes-to-several-keys";
 const UNKNOWN: &str = "design/oracle.md#what-the-oracle-does-not-know";
@@ -109,7 +107,7 @@ allowances! {
     /// After a clock has jumped, a write is stamped ahead of all clocks (once in a run).
     StampAhead: Inherent, "concepts/failures.md#clocks", [0, 1, 50];
     /// An element ends with a key whose deadline had passed, but had not reached its writer.
-    MissedDeadline: Deadlines, DEADLINES, [0, 3, 60];
+    MissedDeadline: Deadlines, DEADLINES, [1, 3, 60];
     /// A write is lost or late although a later one of its node has arrived.
     SkippedBatch: CatchUp, SEVERAL_KEYS, [0, 16, 10];
     /// A node's last writes have survived only in some keys (once in a run) or members.
@@ -118,43 +116,12 @@ allowances! {
     CountWithoutRecord: CatchUp, RETRIES, [0, 1, 10];
     /// A value that was written and deleted on one side hides no earlier one of the other side.
     EndedOnOneSide: Absence, "reference/merge-rules.md#after-a-long-absence", [0, 2, 5];
-    /// XREAD repeats or misses an entry after a restart, rejoin or move (for each reader).
+    /// XREAD repeats or misses an entry after a restart or move (for each reader).
     LostOrder: Streams, "reference/streams.md#reading", [0, 4, 220];
-    /// XREAD repeats or misses an entry after a trimmed one has come back (for each reader).
-    ReturnedEntry: Streams, "reference/streams.md#reading", [0, 4, 10];
-    /// A consumer group skips an entry whose trimming was lost or undone.
-    UndoneTrim: Streams, COMES_BACK, [0, 1, 10];
-
-    /// A removed node's write counts in spite of a later one that was deleted or has expired.
-    LateWrite: Removal, COMES_BACK, [0, 5, 30];
-    /// The same happens to a write of which all copies might have been lost.
-    LateUnsureWrite: Removal, COMES_BACK, [0, 5, 10];
-    /// A removed node brings back a bit, a reservation, or an element of a key with deadlines.
-    LateElement: Removal, COMES_BACK, [0, 3, 50];
-    /// A deleted write comes back, because its node cannot tell that the members had it.
-    DeletedComesBack: Removal, COMES_BACK, [0, 8, 25];
-    /// A write comes back or is lost, because the members could not say which batches they had.
-    VagueRefusal: Removal, COMES_BACK, [0, 6, 10];
-    /// A removed node drops a write that had expired there, though the key lives on.
-    ExpiredWhileAway: Removal, LOST, [0, 3, 15];
-    /// A removed node's EXPIRE or PERSIST revives an expired value, or a part of it.
-    Revived: Removal, COMES_BACK, [0, 2, 5];
-    /// A key has the deadline that a removed node knew, and not the latest one.
-    BroughtDeadline: Removal, LOST, [0, 3, 10];
-    /// A removed node's write expires by a deadline that a later command had replaced.
-    LastingDeadline: Removal, LOST, [0, 2, 5];
-    /// A removed node's increments are lost with a counter that the others have deleted.
-    LostWithCounter: Removal, LOST, [0, 4, 15];
-    /// A removed node's increments are lost with a field or score that the others have deleted.
-    LostWithMember: Removal, LOST, [0, 3, 10];
-    /// A value is gone together with the lost write that had replaced it on a removed node.
-    LostWithReplacement: Removal, LOST, [0, 3, 5];
-    /// A confirmed write is lost, because a node loses its data during a rejoin.
-    LostInRejoin: Removal, LOST, [0, 12, 25];
-    /// A removed node's DEL or SET of a bitmap or HyperLogLog removes nothing.
-    BitsNotDeleted: Removal, LOST, [0, 3, 25];
-    /// A removed node does not rejoin until an operator runs CLUSTER MEET (once in a run).
-    Introduced: Removal, "operate/removed-nodes.md#the-rejoin-itself", [0, 1, 5];
+    /// A consumer group skips an entry whose trimming was lost.
+    LostTrim: Streams, FAILURES, [0, 1, 10];
+    /// A node that may have the only copy of its keys stays out until emptied (once in a run).
+    StaysOut: Removal, "operate/removed-nodes.md#a-node-that-stays-out", [0, 1, 50];
 
     /// An acknowledged write could be missing or late unnoticed (for each write).
     Open: Oracle, UNKNOWN, [30, 180, 240];

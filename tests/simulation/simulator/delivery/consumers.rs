@@ -57,14 +57,12 @@ impl World<'_> {
         let is_lost = |trims: &Vec<EventId>| trims.iter().any(|id| !self.has_survived(*id));
         for number in present(keys)? {
             let got = self.deliveries.consumed.get(&number).map_or(&[][..], Vec::as_slice);
-            let (id, trims) =
-                (self.deliveries.entries[number].id, self.deliveries.trimmed.get(&number));
-            let may_return = self.history.has_returned(id) && self.may_come_back(id);
-            // A trim that the group has seen may be lost, or undone by a removed node.
-            let is_undone = trims.is_some_and(|trims| may_return || is_lost(trims));
+            let trims = self.deliveries.trimmed.get(&number);
+            // A trim that the group has seen may be lost.
+            let is_undone = trims.is_some_and(is_lost);
             let error = match left.contains(&number) {
                 true if got.iter().any(|id| self.has_survived(*id)) => "would be delivered again",
-                false if is_undone && self.tolerance.allows(Allowance::UndoneTrim) => continue,
+                false if is_undone && self.tolerance.allows(Allowance::LostTrim) => continue,
                 false if got.is_empty() => "was skipped",
                 _ => continue,
             };

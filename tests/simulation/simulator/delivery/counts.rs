@@ -114,14 +114,8 @@ impl World<'_> {
     /// Whether a DEL may have removed the count that remains of these `runs` of a token.
     fn may_be_deleted(&self, token: u32, runs: &[EventId]) -> bool {
         let deleted = self.deliveries.deleted.get(&(token as usize % NAMES.len()));
-        deleted.is_some_and(|del| {
-            runs.iter().any(|id| match id < del {
-                true => self.tolerance.allows(Allowance::MaybeDeleted),
-                false => {
-                    self.has_no_baselines(*id) && self.tolerance.allows(Allowance::LostWithCounter)
-                }
-            })
-        })
+        deleted.is_some_and(|del| runs.iter().any(|id| id < del))
+            && self.tolerance.allows(Allowance::MaybeDeleted)
     }
 
     /// Whether nodes get the count and the record of each of these `runs` together. A node that is

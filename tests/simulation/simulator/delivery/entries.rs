@@ -104,12 +104,11 @@ impl World<'_> {
                 present.contains(other) || trimmed.contains_key(other) || !self.has_survived(it.id)
             });
             let is_trimmed = trims.iter().any(|id| self.has_survived(*id));
-            let may_return = self.history.has_returned(entry.id) && self.may_come_back(entry.id);
             let error = match present.contains(&number) {
                 false if self.has_survived(entry.id) && trims.is_empty() && !is_replaced => {
                     "is missing"
                 }
-                true if is_trimmed && !may_return => "was trimmed, and is there",
+                true if is_trimmed => "was trimmed, and is there",
                 true if repeats.iter().any(|(other, _)| present.contains(other)) => {
                     "is there twice"
                 }

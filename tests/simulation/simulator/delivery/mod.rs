@@ -59,7 +59,6 @@ fn text(error: impl std::fmt::Debug) -> String {
 impl World<'_> {
     /// Runs a random command of these workloads. An error describes a violated guarantee.
     pub fn deliver(&mut self, node: NodeIndex, origin: Origin, dice: u64) -> Result<(), String> {
-        self.excuse_readers();
         let (now_ms, deliveries) = (self.now(node).wall_ms, &mut self.deliveries);
         let Some(process) = &self.nodes[node].process else { return Ok(()) };
         let mut keys = open(&process.keyspace, now_ms.get());
@@ -91,7 +90,6 @@ impl World<'_> {
 
     /// Checks the results of these workloads, once all nodes agree.
     pub fn check_deliveries(&mut self) -> Result<(), String> {
-        self.excuse_readers();
         let nodes: Vec<NodeIndex> = self.holders().map(|node| node.index).collect();
         let is_used = !self.deliveries.counts.is_empty() || !self.deliveries.entries.is_empty();
         if !is_used {

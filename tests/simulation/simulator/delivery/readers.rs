@@ -59,7 +59,6 @@ impl Deliveries {
 
     /// Has the reader of a node begin again. The order of arrival ends with a node's memory.
     pub fn restart_reader(&mut self, node: NodeIndex) {
-        self.excused_readers.remove(&(node, Allowance::ReturnedEntry));
         self.excuse_reader(node, Allowance::LostOrder);
     }
 
@@ -71,25 +70,6 @@ impl Deliveries {
 }
 
 impl World<'_> {
-    /// Has those readers begin again that have got an entry which was trimmed or replaced, and
-    /// may have come back with a removed node. It has another place in the order of arrival then.
-    pub(super) fn excuse_readers(&mut self) {
-        let excused = self.deliveries.readers.iter().filter(|(_, reader)| {
-            reader.got.iter().any(|number| {
-                let Deliveries { entries, trimmed, .. } = &self.deliveries;
-                let (id, token) = (entries[*number].id, &entries[*number].token);
-                let is_repeated = token.is_some()
-                    && entries.iter().any(|other| other.id != id && other.token == *token);
-                (trimmed.contains_key(number) || is_repeated)
-                    && self.history.has_returned(id)
-                    && self.may_come_back(id)
-            })
-        });
-        for node in excused.map(|(node, _)| *node).collect::<Vec<_>>() {
-            self.deliveries.excuse_reader(node, Allowance::ReturnedEntry);
-        }
-    }
-
     /// Has the reader of a node begin again if the stream has moved away.
     pub fn follow_stream(&mut self, node: NodeIndex) {
         let Some(process) = &self.nodes[node].process else { return };

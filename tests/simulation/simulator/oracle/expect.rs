@@ -38,21 +38,12 @@ pub struct Choice<'c> {
     pub fate: &'c dyn Fn(EventId) -> Fate,
     /// Whether the key contains a write in the end. That decides where a limit allows both.
     pub is_present: &'c dyn Fn(EventId) -> bool,
-    /// Whether a limit allows a write to outlast its removal.
-    pub may_come_back: &'c dyn Fn(EventId) -> bool,
-    /// What takes the place of the latest deadline of an incarnation, if anything does.
-    pub replaced: &'c dyn Fn(IncarnationId) -> Option<DeadlineWrite>,
 }
 
 impl Choice<'_> {
     /// Every event counts, and nothing was collected.
-    pub const PLAIN: Choice<'static> = Choice {
-        spent: Spent::Kept,
-        fate: &|_| Fate::Counts,
-        is_present: &|_| false,
-        may_come_back: &|_| false,
-        replaced: &|_| None,
-    };
+    pub const PLAIN: Choice<'static> =
+        Choice { spent: Spent::Kept, fate: &|_| Fate::Counts, is_present: &|_| false };
 }
 
 struct Events<'h> {
@@ -66,12 +57,9 @@ struct Events<'h> {
 
 /// What a key contains at `now_ms` (Unix time), given the fate of its events.
 pub fn expect(history: &History, key_id: KeyId, now_ms: u64, choice: Choice<'_>) -> KeyContents {
-    let Choice { spent, fate, is_present, may_come_back, replaced } = choice;
+    let Choice { spent, fate, is_present } = choice;
     let mut events: Vec<_> = history.of(key_id).map(|(id, event)| (id, fate(id), event)).collect();
-    // A write that comes back has arrived in time, too.
-    let timely = events
-        .iter()
-        .filter(|(id, fate, _)| *fate != Fate::Recreated || is_present(*id) && may_come_back(*id));
+    let timely = events.iter().filter(|(_, fate, _)| *fate != Fate::Recreated);
     let begun = timely.flat_map(|(.., event)| &event.incarnations).map(|it| it.write_id).collect();
     events.retain(|(_, fate, _)| *fate != Fate::Missing);
     let events = Events { events, begun, spent, now_ms };
@@ -81,7 +69,6 @@ pub fn expect(history: &History, key_id: KeyId, now_ms: u64, choice: Choice<'_>)
         for incarnation in &event.incarnations {
             let seen = incarnations.entry(events.incarnation(*incarnation, *fate)).or_default();
             let counts = !reset.contains(&(incarnation.write_id, *id))
-                || is_present(*id) && may_come_back(*id)
                 || *fate == Fate::Apart && events.is_reset_only_as_expired(*incarnation, *id);
             match &event.effect {
                 Effect::Add(_) if counts => drop(seen.adds.insert(*id)),
@@ -110,8 +97,7 @@ pub fn expect(history: &History, key_id: KeyId, now_ms: u64, choice: Choice<'_>)
     }
     for (id, incarnation) in &mut incarnations {
         incarnation.id = *id;
-        let latest = events.deadline(*id);
-        incarnation.deadline = replaced(*id).unwrap_or(latest);
+        incarnation.deadline = events.deadline(*id);
         events.drop_collected_members(history, incarnation, is_present);
     }
     KeyContents { incarnations: incarnations.into_values().collect() }

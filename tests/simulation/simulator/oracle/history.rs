@@ -10,8 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Index of an event in the history.
 pub type EventId = usize;
 
-/// Identifies a write by its stamp and its node. The epoch is left out because a node that rejoins
-/// may bring a deadline under another epoch.
+/// Identifies a write by its stamp and its node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct WriteId {
     pub stamp: u64,
@@ -159,10 +158,6 @@ pub struct History {
     /// Maps a key, the `write_id` of an incarnation and that of a deadline that was set on it to
     /// the `reopened` count of that incarnation, and to the deadline's time.
     set_deadlines: BTreeMap<(KeyId, WriteId, WriteId), (u32, Option<u64>)>,
-    /// Boots whose node has rejoined after it was removed.
-    returned: BTreeSet<usize>,
-    /// The events that a node had when it rejoined with its data.
-    kept: BTreeSet<EventId>,
 }
 
 impl History {
@@ -243,40 +238,15 @@ impl History {
             .unwrap_or(0)
     }
 
-    /// Records that the node of a boot has rejoined after it was removed.
-    pub fn note_return(&mut self, process: usize) {
-        self.returned.insert(process);
-    }
-
     /// Records that another node has collected garbage without knowing this boot.
     pub fn note_apart(&mut self, process: usize) {
         let events = self.events.iter_mut().filter(|event| event.origin.process == process);
         events.for_each(|event| event.is_alone = true);
     }
 
-    /// Records that a removed node has rejoined with these events.
-    pub fn note_kept(&mut self, events: Vec<EventId>) {
-        self.kept.extend(events);
-    }
-
-    /// Whether a removed node has rejoined with all its data, and had this event.
-    pub fn was_kept(&self, id: EventId) -> bool {
-        self.kept.contains(&id)
-    }
-
-    /// Whether the event has come back with a node that was removed.
-    pub fn has_returned(&self, id: EventId) -> bool {
-        self.is_returned(self.events[id].origin.process) || self.was_kept(id)
-    }
-
-    /// Whether the node of this boot has rejoined after it was removed.
-    pub fn is_returned(&self, process: usize) -> bool {
-        self.returned.contains(&process)
-    }
-
     /// Whether the event may be found in a later incarnation than the one that it was written to.
     pub fn is_loose(&self, id: EventId) -> bool {
-        self.events[id].is_loose || self.has_returned(id)
+        self.events[id].is_loose
     }
 
     /// Whether any node has written while it was unknown to another one.

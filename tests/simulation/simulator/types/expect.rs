@@ -9,7 +9,7 @@
 use super::once::tokens;
 use super::{Atom, Seen, Slot, look, slot_of, visible_value};
 use crate::simulator::allowances::{Allowance, Tolerance};
-use crate::simulator::keys::{KeyId, Use, has_ends, key_of, show, use_of};
+use crate::simulator::keys::{KeyId, Use, key_of, show, use_of};
 use crate::simulator::oracle::{Done, Effect, Event, EventId};
 use crate::simulator::room::LARGE_WINDOW_BYTES;
 use crate::simulator::survival::{SureDrains, Survival};
@@ -28,9 +28,6 @@ const ROUND_MESSAGES: u64 = 10;
 enum Fate {
     /// The command may be missing.
     Open,
-    /// The command came with a node that rejoined, perhaps after later deletions had been
-    /// collected.
-    Recreated,
     Sure,
 }
 
@@ -41,8 +38,6 @@ struct Story<'w> {
     /// How long a command may take to reach all nodes in this setting, by their clocks.
     race_ms: u64,
     done: Vec<(EventId, Fate, &'w Event, &'w Done)>,
-    /// The commands that may have come with a removed node, whether or not they have to be there.
-    late: BTreeSet<EventId>,
     tolerance: &'w Tolerance,
     survival: &'w Survival,
 }
@@ -79,17 +74,13 @@ impl World<'_> {
             _ => None,
         });
         let done: Vec<_> = done.collect();
-        let late = done
-            .iter()
-            .filter(|(id, fate, ..)| *fate != Fate::Sure && self.history.has_returned(*id));
-        let late = late.map(|(id, ..)| *id).collect();
         let setting = &self.plan.setting;
         let messages = if setting.window_bytes < LARGE_WINDOW_BYTES { ROUND_MESSAGES } else { 0 };
         let retried_ms = self.boots.iter().map(|boot| boot.retried_max_ms).max();
         let unsent_ms = retried_ms.filter(|_| setting.syncs_before_sending).unwrap_or(0);
         let race_ms = RACE_MS + unsent_ms + messages * setting.delay_ms.1;
         let (tolerance, survival) = (&self.tolerance, &self.survival);
-        Story { key_id, now_ms: self.wall_ms(), race_ms, done, late, tolerance, survival }
+        Story { key_id, now_ms: self.wall_ms(), race_ms, done, tolerance, survival }
     }
 
     /// Checks that all nodes have the same record under each token.
@@ -120,64 +111,7 @@ impl World<'_> {
         let origin = self.history.event(id).origin;
         let sure = sure.get(&origin.process);
         let is_behind = sure.is_some_and(|sure| sure.iter().any(|of| of.contains(&origin.drain)));
-        let key_id = self.history.event(id).key_id;
-        // Deadlines and timestamps may have been collected, and what is taken from a limit has no
-        // baseline.
-        let is_exact = || {
-            !has_ends(key_id) && !matches!(use_of(key_id), Use::Flags | Use::Limits)
-                || !self.tolerance.allows(Allowance::LateElement)
-        };
-        match self.history.has_returned(id) {
-            true if self.was_deleted_with_its_member(id) || self.misses_plain_cells(id) => {
-                Fate::Open
-            }
-            true if self.is_certain(id) && is_exact() && !self.may_come_back(id) => Fate::Sure,
-            true if self.is_certain(id) => Fate::Recreated,
-            false if is_behind || self.is_certain(id) => Fate::Sure,
-            _ => Fate::Open,
-        }
-    }
-}
-
-impl World<'_> {
-    /// Whether the command removes bits or registers on a removed node, by a DEL or SET or before
-    /// one, while another node has written to the key. Then it may remove nothing.
-    fn misses_plain_cells(&self, id: EventId) -> bool {
-        let event = self.history.event(id);
-        let Effect::Typed(done) = &event.effect else { return false };
-        let is_own = |other: &Event| other.origin.process == event.origin.process;
-        let is_later_set = |(other, by): (EventId, &Event)| {
-            other > id && is_own(by) && matches!(&by.effect, Effect::Typed(it) if replaces(it))
-        };
-        let events = || self.history.of(event.key_id);
-        matches!(use_of(event.key_id), Use::Bits | Use::Registers)
-            && (replaces(done) || !done.change.removes.is_empty() && events().any(is_later_set))
-            && !events().all(|(_, other)| is_own(other))
-            && self.tolerance.allows(Allowance::BitsNotDeleted)
-    }
-
-    /// Whether the command is an increment that a removed node drops with its field or score:
-    /// another node has deleted an earlier one of the same replica, and the node has no baselines.
-    fn was_deleted_with_its_member(&self, id: EventId) -> bool {
-        let event = self.history.event(id);
-        let changes = || {
-            self.history.of(event.key_id).filter_map(|(id, event)| match &event.effect {
-                Effect::Typed(done) => Some((id, event.origin.epoch, &done.change)),
-                _ => None,
-            })
-        };
-        let own =
-            changes().filter(|(other, epoch, _)| *other <= id && *epoch == event.origin.epoch);
-        let added: Vec<Atom> = own.flat_map(|(.., change)| change.adds.iter().copied()).collect();
-        let Effect::Typed(done) = &event.effect else { return false };
-        let is_earlier = |atom: &Atom| {
-            added.contains(atom)
-                && done.change.adds.iter().any(|own| own != atom && slot_of(*own) == slot_of(*atom))
-        };
-        matches!(use_of(event.key_id), Use::Scores | Use::Fields)
-            && self.has_no_baselines(id)
-            && changes().any(|(.., change)| change.removes.iter().any(is_earlier))
-            && self.tolerance.allows(Allowance::LostWithMember)
+        if is_behind || self.is_certain(id) { Fate::Sure } else { Fate::Open }
     }
 }
 
@@ -225,15 +159,9 @@ impl Story<'_> {
                 adds.len() == 1 || remove.origin.process == event.origin.process && other > id
             };
             let is_removed = removes.iter().any(|remove| remove.1 == Fate::Sure && saw(remove));
-            !self.late.contains(id) && (is_removed || self.has_ended(done))
+            is_removed || self.has_ended(done)
         };
-        // A removed node brings its window of a limit as a whole, and so its plain bits.
-        let is_recreated = |(id, _, _, done): &(EventId, Fate, &Event, &Done)| {
-            let is_whole = matches!(use_of(self.key_id), Use::Limits | Use::Bits | Use::Registers);
-            self.late.contains(id) && is_whole && done.after.atoms.contains(&atom)
-        };
-        let may_stay = self.done.iter().any(is_recreated) || self.is_plain_apart();
-        match is_in && adds.iter().all(is_out) && !may_stay {
+        match is_in && adds.iter().all(is_out) && !self.is_plain_apart() {
             true => Err(format!("{atom} was taken away, and is there")),
             false => Ok(()),
         }
@@ -249,8 +177,8 @@ impl Story<'_> {
             // Nobody sees a name that holds nothing. Once it is deleted and collected, it no longer
             // hides an earlier write of a node that was no member.
             let is_late = value == 0
-                && (!self.late.is_empty()
-                    || self.has_unmet_nodes() && self.tolerance.allows(Allowance::WrittenAlone));
+                && self.has_unmet_nodes()
+                && self.tolerance.allows(Allowance::WrittenAlone);
             self.done.iter().any(|(.., done)| {
                 let had = done.before.slots.get(&slot) == Some(&value);
                 had && done.change.clears.contains(&slot) || is_late && done.change.deletes
@@ -271,10 +199,7 @@ impl Story<'_> {
                     && !self.is_settled_apart() =>
             {
                 right.insert(*last);
-                // A deletion that was collected hides nothing that a removed node brings.
-                let late = self.done.iter().filter(|(id, ..)| self.late.contains(id));
-                let late = late.filter_map(|(.., done)| done.change.writes.get(&slot).copied());
-                right.extend(late.chain([0]).filter(|_| is_cleared));
+                right.extend(is_cleared.then_some(0));
             }
             _ => {
                 right.extend(writes.iter().map(|(.., value)| *value).chain([0]));
@@ -289,29 +214,19 @@ impl Story<'_> {
 
     /// Whether a value was certainly overwritten or removed by a command that had seen it.
     fn is_gone(&self, slot: Slot, value: u32) -> bool {
-        let wrote = |done: &Done| done.change.writes.get(&slot) == Some(&value);
-        let is_recreated = |(id, _, _, done): &(EventId, Fate, &Event, &Done)| {
-            self.late.contains(id) && wrote(done)
-        };
         let goes = |(_, fate, _, done): &(EventId, Fate, &Event, &Done)| {
             let is_written = done.change.writes.contains_key(&slot);
             let had = done.before.slots.get(&slot) == Some(&value);
             *fate == Fate::Sure && had && (is_written || done.change.clears.contains(&slot))
         };
-        value != 0
-            && use_of(self.key_id) != Use::Flags
-            && !self.done.iter().any(is_recreated)
-            && self.done.iter().any(goes)
+        value != 0 && use_of(self.key_id) != Use::Flags && self.done.iter().any(goes)
     }
 
     /// Whether bits may have lost their timestamps at nodes that had not met. Then it is unknown
     /// which write is later.
     fn is_settled_apart(&self) -> bool {
-        let is_apart = |(id, _, event, _): &(EventId, Fate, &Event, &Done)| {
-            self.late.contains(id) || event.is_alone
-        };
         use_of(self.key_id) == Use::Flags
-            && self.done.iter().any(is_apart)
+            && self.has_unmet_nodes()
             && self.tolerance.allows(Allowance::UnmetBits)
     }
 

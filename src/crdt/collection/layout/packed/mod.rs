@@ -7,7 +7,7 @@
 //! | bytes | contents |
 //! |---|---|
 //! | 1 | number of members |
-//! | 1 | flags: [`SPARE`], [`DEADLINES`], [`REWRITTEN`], [`LOGGED`]; and [`REMOVALS`] |
+//! | 1 | flags: [`SPARE`], [`DEADLINES`], [`REWRITTEN`]; and [`REMOVALS`] |
 //! | 10 or more | stamps and replicas ([`header`]) |
 //! | | the members, in the order of their positions ([`record`](super::record)) |
 //! | 0–16 | spare bytes, after a record has become shorter |
@@ -20,7 +20,7 @@ mod records;
 mod sequence;
 
 pub(in crate::collection) use header::REPLICAS_MAX;
-pub(in crate::collection) use records::{Found, Upsert};
+pub(in crate::collection) use records::Found;
 
 use super::PackedValue;
 use super::record::{PackedRecord, PackedRecords};
@@ -43,8 +43,6 @@ const DEADLINES: u8 = 2;
 /// The flag that says that the next delta is the whole collection, as after a removal without a
 /// tombstone.
 pub(in crate::collection) const REWRITTEN: u8 = 4;
-/// The flag that says that deltas go only to a log, which needs no baselines.
-pub(in crate::collection) const LOGGED: u8 = 8;
 /// The bits that count the members removed without tombstones since the last delta, each of which
 /// the log records. When the count overflows, the collection is marked [`REWRITTEN`].
 pub(in crate::collection) const REMOVALS: u8 = 0xF0;

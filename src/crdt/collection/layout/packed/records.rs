@@ -10,7 +10,7 @@ use headcount_base::{Scratch, Tag};
 use std::cmp::Ordering;
 use std::ops::Range;
 
-/// The maximum number of spare bytes. They are room for a baseline, and for stamps whose length
+/// The maximum number of spare bytes. They are room for stamps and sums whose length
 /// varies, so that a busy collection stays in its allocation.
 const SPARE_MAX: usize = 16;
 
@@ -21,13 +21,6 @@ pub(in crate::collection) struct Found<'a> {
     pub(in crate::collection) position: usize,
 }
 
-/// How [`Packed::upsert`] stores a member.
-#[derive(Clone, Copy, Debug, Default)]
-pub(in crate::collection) struct Upsert {
-    /// Whether the value from before becomes the baseline, unless the record has one.
-    pub(in crate::collection) saves_baseline: bool,
-}
-
 impl<V: Value> Packed<V> {
     /// Adds or changes a member, and returns its position if its record has changed. `edit` gets
     /// the member and whether it exists. If `edit` returns `None` or the result cannot be packed,
@@ -36,26 +29,23 @@ impl<V: Value> Packed<V> {
     pub(in crate::collection) fn upsert(
         &mut self,
         name: &[u8],
-        edit: impl FnOnce(&mut Member<V>, bool) -> Option<Upsert>,
+        edit: impl FnOnce(&mut Member<V>, bool) -> Option<()>,
     ) -> Result<Option<usize>, Member<V>> {
         let (mut header, found) = (self.header(), self.locate(name));
         let mut member = found.as_ref().map(|it| it.record.member(&header)).unwrap_or_default();
         let position = found.as_ref().map_or(self.len(), |it| it.position);
         let mut span = found.map(|it| it.span);
         let has_room = span.is_ok() || self.len() < V::PACKED_MAX;
-        let Some(upsert) = edit(&mut member, span.is_ok()).filter(|_| has_room) else {
+        if edit(&mut member, span.is_ok()).is_none() || !has_room {
             return Err(member);
-        };
+        }
         if member.dots().iter().any(|dot| header.index_of(dot.replica).is_none()) {
             // If the header has no room for a replica, packing the member fails below.
             let _ = self.add_replicas_of(&member);
             (header, span) = (self.header(), self.locate(name).map(|it| it.span));
         }
-        let known = span.as_ref().ok().map(|it| PackedRecord::at(&self.block, it.start).0.body());
-        let baseline = known
-            .and_then(|it| it.baseline().or_else(|| upsert.saves_baseline.then(|| it.value())));
         let mut record = Scratch::new();
-        if record::append(&mut record, name, &member, baseline, &header).is_none() {
+        if record::append(&mut record, name, &member, &header).is_none() {
             return Err(member);
         }
         if span.as_ref().is_ok_and(|span| self.block[span.clone()] == **record) {
@@ -215,24 +205,5 @@ impl<V: Value> Packed<V> {
             (self.created(), if is_sure { 0 } else { self.indexes_of(drained.replica) });
         let records = if is_all { self.records() } else { self.maybe_changed() };
         records.filter(move |it| is_sure || it.body().is_written_after(drained.stamp, own, base))
-    }
-
-    pub(in crate::collection) fn drop_baselines(&mut self) {
-        let PackedRecords { mut at, left, .. } = self.maybe_changed();
-        for _ in 0..left {
-            let record = PackedRecord::at(&self.block, at).0;
-            let mut len = record.len();
-            if record.body().has_baseline() {
-                let mut shorter = Scratch::new();
-                // Packing cannot fail, because the record only gets shorter.
-                let _ = record::append_with::<V, _>(&mut shorter, record.name(), |out| {
-                    record.body().append_without_baseline(out);
-                    Some(())
-                });
-                self.put_record(Ok(at..at + len), &shorter);
-                len = shorter.len();
-            }
-            at += len;
-        }
     }
 }

@@ -318,11 +318,6 @@ impl<V: Value> MemberBlock<V> {
         others.into_iter().map(|other| (other.name, other.member))
     }
 
-    /// The members that have no packed form.
-    pub(crate) fn unpacked(&self) -> impl Iterator<Item = (&[u8], &Member<V>)> {
-        self.others().iter().map(|other| (&*other.name, &other.member))
-    }
-
     /// The heap bytes of the block, without those of unpacked names and values.
     pub(crate) fn heap_bytes(&self) -> usize {
         let others = self.others.as_ref().map_or(0, |others| {
@@ -353,7 +348,7 @@ fn encode<V: Value>(
     }
     let mut out = Scratch::new();
     out.push(mark_of(hash));
-    let body = |out: &mut Vec<u8>| body::append(out, member, None, header);
+    let body = |out: &mut Vec<u8>| body::append(out, member, header);
     record::append_up_to(RECORD_MAX, &mut out, name, |out| out.extend_from_slice(name), body)?;
     Some(out)
 }

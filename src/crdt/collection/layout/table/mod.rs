@@ -245,11 +245,6 @@ impl<V: Value> MemberTable<V> {
         self.join_sparse();
     }
 
-    /// The members that may be partly reset.
-    pub(crate) fn partly_reset(&self) -> impl Iterator<Item = (&[u8], &Member<V>)> {
-        self.blocks.iter().flat_map(MemberBlock::unpacked)
-    }
-
     /// Applies `edit` to every member that may be partly reset.
     pub(crate) fn edit_partly_reset(&mut self, edit: impl Fn(&mut Member<V>)) {
         for block in self.blocks.iter_mut() {

@@ -1,0 +1,61 @@
+//! Keeps the files of a node that has to give up its keys, because it was removed from the cluster
+//! or runs on an old copy of its disk.
+
+use super::LogWriterLoop;
+use headcount_log::WriteFault;
+use headcount_node::clock::wall_ms;
+use std::time::Instant;
+
+impl LogWriterLoop {
+    /// Sets the files aside if the engine waits for that. After a failure the node keeps its data
+    /// and refuses clients, and the next iteration tries again.
+    pub(super) fn set_aside_if_wanted(&mut self) {
+        let cluster = self.disk.cluster.clone();
+        if !cluster.engine.lock().durability().wants_files_aside()
+            || self.retry.is_some()
+            || self.disk.snapshots.get().begun.is_some()
+        {
+            return;
+        }
+        if !self.disk.is_logging() && !self.has_saved_all() {
+            return;
+        }
+        self.take();
+        let rotated = self.end_segment();
+        let is_rotated = rotated.is_ok();
+        self.report_write(rotated, Instant::now());
+        if !is_rotated {
+            return;
+        }
+        match headcount_log::set_aside(&self.directory, wall_ms().seconds()) {
+            Ok(folder) => {
+                tracing::warn!(
+                    "The files with the former data of this node are in {}",
+                    folder.display()
+                );
+                self.snapshot_for_aside = None;
+                cluster.engine.lock().persistence().note_files_aside();
+                cluster.wake.notify_one();
+            }
+            Err(error) => tracing::error!("Cannot set the files of this node aside: {error}"),
+        }
+    }
+
+    /// Whether a snapshot has all that the node has. Requests one otherwise.
+    fn has_saved_all(&mut self) -> bool {
+        let snapshots = &self.disk.snapshots;
+        let number = *self.snapshot_for_aside.get_or_insert_with(|| snapshots.request_another());
+        let last = snapshots.get();
+        if last.ended >= number && last.has_last_failed() {
+            self.snapshot_for_aside = None;
+        }
+        last.ended >= number && !last.has_last_failed()
+    }
+
+    fn end_segment(&mut self) -> Result<(), WriteFault> {
+        self.commit_unappended()?;
+        self.writer.write()?;
+        self.report_in_kernel();
+        self.writer.rotate()
+    }
+}

@@ -1,0 +1,150 @@
+//! Rule R8: state that lacks something which the cluster has collected is never merged, and neither
+//! is the state of a removed node. "Old state" in docs/design/replication.md has the argument.
+//!
+//! Both sides of a handshake judge by [`Admission::judge`]. Only the dialler acts on a verdict, by
+//! [`Admission::decide`]. Each node dials every other one, so each gets the verdicts of all.
+
+mod decision;
+mod provenance;
+
+pub(crate) use decision::{Decision, OwnData};
+pub(crate) use provenance::Provenance;
+
+use super::caller::Now;
+use super::peers::PeerState;
+use super::status::Standoff;
+use super::versions::VersionReports;
+use super::wire::{Greeting, Lineage, Objection, PeerRefusal, Verdict, ViewEntry};
+use headcount_base::{MonoMs, NodeId, UnixMs, is_planted};
+use std::collections::BTreeMap;
+
+/// A standoff has ended if no verdict has repeated it for this long, which is several dials.
+const STANDOFF_MS: u64 = 10_000;
+
+/// Decides whose data may merge with that of this node.
+#[derive(Debug)]
+pub(crate) struct Admission {
+    pub(crate) provenance: Provenance,
+    /// The verdicts on this node that the next tick acts on, by their judges.
+    verdicts: BTreeMap<NodeId, Verdict>,
+    /// Why this node stays out, and when a verdict has last said so.
+    standoff: Option<(Standoff, MonoMs)>,
+    /// When this boot has given up keys.
+    pub(crate) gave_up_ms: Option<UnixMs>,
+    /// Whether this boot was admitted although it lacked what another group has collected.
+    pub(crate) lacks_in_other_groups: bool,
+}
+
+impl Admission {
+    pub(crate) fn new(provenance: Provenance) -> Admission {
+        Admission {
+            provenance,
+            verdicts: BTreeMap::new(),
+            standoff: None,
+            gave_up_ms: None,
+            lacks_in_other_groups: false,
+        }
+    }
+
+    /// Checks whether a node may be a peer.
+    pub(crate) fn judge(
+        &self,
+        own: VersionReports<'_>,
+        peer: &Greeting,
+    ) -> Result<(), PeerRefusal> {
+        let VersionReports { identity, view, peers, .. } = own;
+        if peer.node == identity.settings().node {
+            // A process on a copy of this node's directory has the same id, but another boot id.
+            let is_myself = peer.boot_id == identity.boot_id();
+            return Err(if is_myself { PeerRefusal::Myself } else { PeerRefusal::SameId });
+        }
+        let (latest, known) =
+            (view.get(peer.node).map_or(0, |it| it.incarnation), peers.get(&peer.node));
+        if latest > peer.incarnation && known.is_some_and(PeerState::is_connected) {
+            return Err(PeerRefusal::Superseded);
+        }
+        let had_more =
+            latest == peer.incarnation && known.is_some_and(|known| known.had_more_than(peer));
+        let objection = view
+            .objection_to(&peer.entry())
+            .or((had_more || peer.is_outdated).then_some(Objection::Outdated));
+        let judge_lacks = peer.lineage.as_ref().is_some_and(|it| self.lacks(own, peer.node, it));
+        if objection.is_none() && !judge_lacks {
+            return Ok(());
+        }
+        let is_connected =
+            |it: &&ViewEntry| peers.get(&it.node).is_some_and(PeerState::is_connected);
+        Err(PeerRefusal::Verdict(Box::new(Verdict {
+            judge: identity.settings().node,
+            incarnation: peer.incarnation,
+            latest,
+            objection,
+            judge_lacks,
+            members: view
+                .others()
+                .filter(is_connected)
+                .cloned()
+                .chain([identity.entry()])
+                .collect(),
+            lineage: self.provenance.lineage(view),
+        })))
+    }
+
+    /// Whether this node lacks deletions that the node `of` has collected, and must therefore not
+    /// exchange data with it.
+    ///
+    /// Only the node's own group can replace its data. So what another group has collected keeps
+    /// the node out only until all of its own group have admitted it.
+    fn lacks(&self, own: VersionReports<'_>, of: NodeId, lineage: &Lineage) -> bool {
+        let (me, group) = (own.view.me(), lineage.members_of(&own.identity.settings().group));
+        let has_admitted =
+            |node: &NodeId| *node == me || own.peers.get(node).is_some_and(PeerState::is_up);
+        (group.contains(&of) || !group.iter().all(has_admitted))
+            && self.provenance.lacks(me, own.versions, &lineage.confirmed)
+            && !is_planted!(OldStateMerges)
+    }
+
+    /// Keeps a verdict on this node for the next tick.
+    pub(crate) fn note_verdict(&mut self, verdict: Verdict) {
+        self.verdicts.insert(verdict.judge, verdict);
+    }
+
+    /// Treats the greeting of a node that has admitted this one as a verdict. This node has found
+    /// that it lacks what that node has collected.
+    pub(crate) fn note_lacking(&mut self, incarnation: u64, peer: Greeting) {
+        let others = peer.met.iter().filter(|(node, _)| *node != peer.node);
+        let others = others.map(|(node, incarnation)| ViewEntry::member(*node, *incarnation, ""));
+        self.note_verdict(Verdict {
+            judge: peer.node,
+            incarnation,
+            members: others.chain([peer.entry()]).collect(),
+            lineage: peer.lineage.unwrap_or_default(),
+            ..Verdict::default()
+        });
+    }
+
+    pub(crate) fn take_verdict(&mut self) -> Option<Verdict> {
+        self.verdicts.pop_first().map(|(_, verdict)| verdict)
+    }
+
+    /// Records why this node stays out, and logs it unless it was staying out already.
+    pub(crate) fn note_standoff(&mut self, standoff: Standoff, now: Now) {
+        let before = self.standoff(now);
+        if before.is_none_or(|before| *before <= standoff) {
+            if before != Some(&standoff) {
+                tracing::error!("{}. {}", standoff.title(), standoff.advice());
+            }
+            self.standoff = Some((standoff, now.mono_ms));
+        }
+    }
+
+    pub(crate) fn end_standoff(&mut self) {
+        self.standoff = None;
+    }
+
+    /// Why this node stays out of the cluster, if it does.
+    pub(crate) fn standoff(&self, now: Now) -> Option<&Standoff> {
+        let (standoff, at_ms) = self.standoff.as_ref()?;
+        (now.mono_ms.since(*at_ms) < STANDOFF_MS).then_some(standoff)
+    }
+}

@@ -1,0 +1,71 @@
+//! Finds out from the kept batches which part of this node's counts a peer has, for COUNTER.INFO.
+
+use super::{BatchAudience, BatchLog};
+use crate::wire::batch::{FRAME_BYTES_MAX, read_batch};
+use crate::wire::decompress;
+use headcount_base::decimal::Decimal;
+use headcount_crdt::{Key, LocalContribution};
+
+/// The size of the batches that one search reads at most. The engine is locked meanwhile.
+const SEARCHED_BYTES_MAX: usize = 1 << 20;
+
+/// This node's contribution to one counter.
+pub(crate) struct OwnCounts<'a> {
+    pub(crate) db: u16,
+    pub(crate) name: &'a [u8],
+    /// The contribution now.
+    pub(crate) now: LocalContribution,
+    /// Reads the contribution from a delta of the key.
+    pub(crate) of_delta: &'a dyn Fn(&Key) -> LocalContribution,
+}
+
+/// The result of a search of batches.
+enum Found {
+    Counts(LocalContribution),
+    Nothing,
+    /// A batch is no longer kept, or there are too many.
+    Unknown,
+}
+
+impl OwnCounts<'_> {
+    /// The part of the contribution that is in the batches after `seq`, if the kept batches tell.
+    pub(crate) fn after(&self, batch_log: &BatchLog, seq: u64) -> Option<Decimal> {
+        let none = LocalContribution::default();
+        if self.now == none
+            || matches!(self.search(batch_log, seq + 1..=batch_log.last()), Found::Nothing)
+        {
+            return Some(Decimal::default());
+        }
+        if batch_log.stamp_at(seq).is_some_and(|stamp| self.now.is_opened_after(stamp)) {
+            return Some(self.now.since(&none));
+        }
+        match self.search(batch_log, (1..=seq).rev()) {
+            Found::Counts(before) => Some(self.now.since(&before)),
+            Found::Nothing | Found::Unknown => None,
+        }
+    }
+
+    /// Returns the contribution in the first of some batches that has one.
+    fn search(&self, batch_log: &BatchLog, batches: impl Iterator<Item = u64>) -> Found {
+        let mut searched_bytes = 0;
+        for seq in batches {
+            let frame = batch_log.frame(seq, BatchAudience::OwnGroup);
+            searched_bytes += frame.as_ref().map_or(0, |frame| frame.len());
+            let Some(frame) = frame.filter(|_| searched_bytes <= SEARCHED_BYTES_MAX) else {
+                return Found::Unknown;
+            };
+            let payload = match frame.is_compressed() {
+                true => decompress(frame.payload(), FRAME_BYTES_MAX).unwrap_or_default().into(),
+                false => frame.payload().clone(),
+            };
+            let Ok((_, deltas)) = read_batch(&payload) else { return Found::Unknown };
+            let of_key =
+                deltas.into_iter().rev().filter(|it| it.db == self.db && *it.name == *self.name);
+            let mut counts = of_key.map(|it| (self.of_delta)(&it.state.into_key()));
+            if let Some(counts) = counts.find(|it| *it != LocalContribution::default()) {
+                return Found::Counts(counts);
+            }
+        }
+        Found::Nothing
+    }
+}

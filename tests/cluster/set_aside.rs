@@ -1,0 +1,174 @@
+//! A removed node, or one on an old copy of its disk, merges nothing, and keeps its files.
+
+use std::path::PathBuf;
+use std::process::Command;
+
+use tempfile::TempDir;
+
+use crate::clients::{ask, members, tell, try_ask};
+use crate::groups;
+use crate::nodes::Cluster;
+use crate::old_copies::{copy_of, logging_in};
+use crate::overview::{await_overview, await_problem};
+use crate::proxy::Way;
+use crate::support::{Server, eventually, program};
+
+const SOON: [&str; 2] = ["--cluster-max-stamp-ahead", "300"];
+
+fn folders<const N: usize>() -> [TempDir; N] {
+    [(); N].map(|()| TempDir::new().expect("a folder"))
+}
+
+fn run(cluster: &mut Cluster, node: usize, folder: &TempDir, flags: &[&str]) {
+    let peer = cluster.network.address(usize::from(node == 0)).to_string();
+    cluster.run_with(node, &[&logging_in(folder)[..], &["--cluster-peer", &peer], flags].concat());
+}
+
+fn run_all(cluster: &mut Cluster, folders: &[TempDir]) {
+    folders.iter().enumerate().for_each(|(node, folder)| run(cluster, node, folder, &[]));
+    cluster.wait_for_links();
+}
+
+fn folders_aside(folder: &TempDir) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(folder.path()).expect("a folder").flatten();
+    let aside = entries.filter(|it| it.file_name().to_string_lossy().starts_with("set-aside-"));
+    aside.map(|entry| entry.path()).collect()
+}
+
+fn await_collection(cluster: &Cluster, nodes: &[usize]) {
+    for node in nodes {
+        eventually("the deletions are collected", || {
+            cluster.server(*node).info("tombstones_waiting").as_deref() == Some("0")
+        });
+    }
+}
+
+fn await_on_all(cluster: &Cluster, command: &str, expected: &[Option<i64>]) {
+    for node in cluster.running() {
+        let mut client = cluster.connect(node);
+        eventually(&format!("node {node} answers {command} with {expected:?}"), || {
+            try_ask::<Vec<Option<i64>>>(&mut client, command).is_ok_and(|it| it == expected)
+        });
+    }
+}
+
+#[test]
+fn a_removed_node_joins_empty_and_its_files_can_be_read() {
+    for disk in [&[][..], &["--appendonly", "no", "--save", "3600 1"]] {
+        let (mut cluster, folders) = (Cluster::planned(&SOON), folders::<3>());
+        run_all(&mut cluster, &folders[..2]);
+        run(&mut cluster, 2, &folders[2], disk);
+        cluster.wait_for_links();
+        let mut away = cluster.connect(2);
+        tell(
+            &mut away,
+            &["INCRBY views 10", "INCRBY visits 10", "SADD online ann bob", "WAIT 2 0"],
+        );
+        cluster.between(&[2], &[0, 1], Way::Reset);
+        tell(&mut away, &["INCRBY views 100"]);
+        tell(&mut cluster.connect(0), &["DEL visits", "SREM online bob", "CLUSTER FORGET 3"]);
+        await_collection(&cluster, &[0]);
+        cluster.heal().wait_for_links();
+        await_on_all(&cluster, "MGET views visits", &[Some(10), None]);
+        assert_eq!(members(&mut cluster.connect(2), "online"), ["ann"]);
+
+        let [aside] = &folders_aside(&folders[2])[..] else { panic!("not one folder") };
+        await_problem(&cluster, 2, "data-set-aside", "set-aside-");
+        let old =
+            Server::headcount(&["--dir", aside.to_str().expect("UTF-8"), "--appendonly", "yes"]);
+        assert_eq!(
+            ask::<Vec<i64>>(&mut crate::clients::connect(&old), "MGET views visits"),
+            [110, 10]
+        );
+        let mut compare = Command::new(program());
+        compare.args(["compare", &format!("redis://127.0.0.1:{}", old.port)]);
+        let output = compare.args(["--port", &cluster.server(0).port.to_string()]).output();
+        let listed = String::from_utf8(output.expect("the program to run").stdout).expect("text");
+        assert!(["views", "visits", "online"].iter().all(|key| listed.contains(key)), "{listed}");
+
+        drop(old);
+        std::fs::remove_dir_all(aside).expect("the folder is deleted");
+        await_overview(&cluster, 2, "the problem ends", |it| !it.to_string().contains("set-aside"));
+        cluster.restart(2);
+        await_on_all(&cluster, "MGET views visits", &[Some(10), None]);
+    }
+}
+
+/// No running node has met the node since its copy was made.
+#[test]
+fn an_old_disk_brings_nothing_back_after_a_stop_of_all_nodes() {
+    let (mut cluster, mut folders) = (Cluster::planned(&SOON), folders::<3>());
+    run_all(&mut cluster, &folders);
+    tell(&mut cluster.connect(2), &["INCRBY kept 5", "INCRBY billed 7", "WAITAOF 1 2 0"]);
+    let old = copy_of(&folders[2]);
+    tell(&mut cluster.connect(0), &["GETDEL billed", "WAITAOF 1 2 0"]);
+    await_collection(&cluster, &[0, 1, 2]);
+    (0..3).for_each(|node| cluster.stop(node));
+    folders[2] = old;
+    run_all(&mut cluster, &folders);
+    await_on_all(&cluster, "MGET kept billed", &[Some(5), None]);
+    assert_eq!(folders.each_ref().map(|it| folders_aside(it).len()), [0, 0, 1]);
+}
+
+/// The snapshots are from different moments, and each group has collected deletions in between.
+#[test]
+fn all_nodes_start_from_snapshots_of_their_volumes() {
+    let (mut cluster, folders) = (Cluster::planned(&SOON), folders::<3>());
+    let run_groups = |cluster: &mut Cluster, folders: &[TempDir; 3]| {
+        for (node, group) in ["main", "main", "b"].into_iter().enumerate() {
+            run(cluster, node, &folders[node], &["--cluster-group", group]);
+        }
+        cluster.wait_for_links();
+    };
+    run_groups(&mut cluster, &folders);
+    groups::give(&cluster, (0, 8_191), 2);
+    // The keys with {a} stay in the group main, and those with {b} are in the group b.
+    let snapshots = [2, 0, 1].map(|node| {
+        tell(&mut cluster.connect(0), &["INCR {a}views", "SET {a}session 1", "DEL {a}session"]);
+        tell(&mut cluster.connect(2), &["INCR {b}views", "SET {b}session 1", "DEL {b}session"]);
+        tell(&mut cluster.connect(0), &["WAITAOF 1 1 0"]);
+        tell(&mut cluster.connect(2), &["WAITAOF 1 0 0"]);
+        await_collection(&cluster, &[0, 1, 2]);
+        copy_of(&folders[node])
+    });
+    (0..3).for_each(|node| cluster.stop(node));
+    let [of_2, of_0, of_1] = snapshots;
+    let snapshots = [of_0, of_1, of_2];
+    run_groups(&mut cluster, &snapshots);
+    await_on_all(&cluster, "MGET {a}views {b}views {a}session", &[Some(3), Some(1), None]);
+    tell(&mut cluster.connect(2), &["INCR {b}views", "DEL {a}views"]);
+    await_on_all(&cluster, "MGET {a}views {b}views", &[None, Some(2)]);
+    await_collection(&cluster, &[0, 1, 2]);
+}
+
+#[test]
+fn a_removed_group_keeps_the_only_copy_of_its_keys() {
+    let cluster = groups::start(&["main", "b", "b"]);
+    tell(&mut cluster.connect(0), &["INCRBY moved 5"]);
+    groups::give(&cluster, (0, 16_383), 1);
+    eventually("the old group has dropped its keys", || groups::keys(&cluster, 0) == 0);
+    cluster.between(&[0], &[1, 2], Way::Reset);
+    tell(&mut cluster.connect(0), &["CLUSTER FORGET 2", "CLUSTER FORGET 3"]);
+    cluster.heal();
+    for node in [1, 2] {
+        await_problem(&cluster, node, "forgotten", "only copy");
+        assert_eq!(ask::<i64>(&mut cluster.connect(node), "GET moved"), 5);
+    }
+}
+
+#[test]
+fn sides_that_have_removed_each_other_keep_their_data() {
+    let cluster = Cluster::start(2);
+    tell(&mut cluster.connect(0), &["INCR views", "WAIT 1 0"]);
+    cluster.between(&[0], &[1], Way::Reset);
+    tell(&mut cluster.connect(0), &["INCRBY views 10", "CLUSTER FORGET 2"]);
+    tell(&mut cluster.connect(1), &["INCRBY views 100", "CLUSTER FORGET 1"]);
+    cluster.heal();
+    for (node, views) in [(0, 11), (1, 101)] {
+        let other = cluster.network.address(1 - node);
+        let meet = format!("CLUSTER MEET {} {}", other.ip(), other.port());
+        _ = try_ask::<()>(&mut cluster.connect(node), &meet);
+        await_problem(&cluster, node, "forgotten", "stay apart");
+        assert_eq!(ask::<i64>(&mut cluster.connect(node), "GET views"), views);
+    }
+}
