@@ -117,6 +117,7 @@ pub(crate) const TABLE: &[Metric] = &[
     gauge("peers", "headcount_cluster_peers", "Other members of the cluster."),
     gauge("clocks_off", "headcount_cluster_clocks_off", "Peers whose clocks differ by more than cluster-clock-warning."),
     gauge("view_agreed", "headcount_cluster_view_agreed", "1 when all members agree on who is a member."),
+    gauge("leaving", "headcount_cluster_leaving", "1 while the node hands everything over to leave the cluster."),
     gauge("is_primary", "headcount_primary", "1 on the primary of a group."),
     gauge("primary_needed", "headcount_primary_needed", "1 if primary-prefix or single-server-view is set."),
     counter("primary_failovers", "headcount_primary_failovers_total", "Changes of the group's primary that this node has seen."),
