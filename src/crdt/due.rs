@@ -6,20 +6,29 @@ use crate::GcEpoch;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Due {
     pub(crate) upto: GcEpoch,
-    /// Whether all members have confirmed `upto`, so that [held](GcEpoch::HELD) tombstones are due,
-    /// and overlay cells become stable.
+    /// Whether [held](GcEpoch::HELD) tombstones are due, and bits become stable.
     pub(crate) has_held: bool,
+    /// Whether the registers of a HyperLogLog become stable.
+    has_registers: bool,
     /// The first and the last position in scan order.
     pub(crate) first: u32,
     pub(crate) last: u32,
 }
 
 impl Due {
-    pub const NOTHING: Due = Due { upto: GcEpoch::HELD, has_held: false, first: 0, last: 0 };
+    pub const NOTHING: Due =
+        Due { upto: GcEpoch::HELD, has_held: false, has_registers: false, first: 0, last: 0 };
 
-    /// The tombstones up to a GC epoch that only the members on this node's side have confirmed.
-    pub fn on_side(upto: GcEpoch) -> Due {
-        Due { has_held: false, ..upto.into() }
+    /// What is due if only the members on this node's side have confirmed the GC epoch.
+    #[must_use]
+    pub fn on_side(self) -> Due {
+        Due { has_held: false, has_registers: false, ..self }
+    }
+
+    /// Adds the registers of a HyperLogLog. No absent member may know the key.
+    #[must_use]
+    pub fn with_registers(self) -> Due {
+        Due { has_registers: true, ..self }
     }
 
     /// What is left for the next step, if anything is.
@@ -32,9 +41,14 @@ impl Due {
         self.first > 0
     }
 
-    /// The GC epoch up to which overlay cells become stable.
-    pub(crate) fn of_overlays(self) -> GcEpoch {
+    /// The GC epoch up to which bits become stable.
+    pub(crate) fn of_bits(self) -> GcEpoch {
         if self.has_held { self.upto } else { GcEpoch::HELD }
+    }
+
+    /// The GC epoch up to which registers become stable.
+    pub(crate) fn of_registers(self) -> GcEpoch {
+        if self.has_registers { self.upto } else { GcEpoch::HELD }
     }
 
     pub(crate) fn includes(self, position: u32, gc_epoch: GcEpoch) -> bool {
@@ -47,7 +61,7 @@ impl Due {
 /// All tombstones up to a GC epoch that all members have confirmed.
 impl From<GcEpoch> for Due {
     fn from(upto: GcEpoch) -> Due {
-        Due { upto, has_held: true, first: 0, last: u32::MAX }
+        Due { upto, has_held: true, has_registers: true, first: 0, last: u32::MAX }
     }
 }
 

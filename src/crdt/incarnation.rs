@@ -145,7 +145,7 @@ impl Incarnation {
     /// false if nothing is left.
     pub(super) fn collect(&mut self, due: Due, whole: bool) -> bool {
         self.collections.each_mut().for_each(|members| members.collect(due, whole));
-        self.counter.collect_with_overlays(due.of_overlays(), whole);
+        self.counter.collect_with_overlays(due, whole);
         !whole || self.has_anything()
     }
 

@@ -194,8 +194,8 @@ pub trait FullMembers: Members {
 
     fn due_names(&self, due: Due) -> Vec<Name>;
 
-    /// Keeps the tombstone of a member until all members have confirmed it.
-    fn hold(&mut self, name: &[u8]);
+    /// Puts the tombstone of a member into another GC epoch.
+    fn move_tombstone(&mut self, name: &[u8], gc_epoch: GcEpoch);
 
     /// Drops all state of a member, whether it is live or a tombstone.
     fn drop_known(&mut self, name: &[u8]);

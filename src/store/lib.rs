@@ -24,10 +24,11 @@ pub use access::{
     once_tokens, score_fraction,
 };
 pub use changes::{
-    BackupReader, BackupState, CollectionId, CollectionStep, ConfirmedGarbage, Contests, Converter,
-    DrainExtent, DrainTarget, Drained, EndedGcEpoch, ExpiredKey, Extent, FoldScan, Foldable,
-    GarbageMeter, LargeKey, LoadPartition, LoadedState, Loader, NameScan, NoMoment, NotMerged,
-    OldNames, Readers, Restorer, Saver, ScopeStates, States, TombstoneCollector,
+    BackupReader, BackupState, CollectionId, CollectionStep, ConfirmedBySide, ConfirmedGarbage,
+    Contests, Converter, DrainExtent, DrainTarget, Drained, EndedGcEpoch, ExpiredKey, Extent,
+    FoldScan, Foldable, GarbageMeter, LargeKey, LoadPartition, LoadedState, Loader, NameScan,
+    NoMoment, NotMerged, OldNames, Readers, Restorer, Saver, ScopeStates, States,
+    TombstoneCollector,
 };
 pub use forms::{AccessError, AtomicCounter, StringEncoding};
 pub use key::{FUNCTIONS, KeyRef, TOKENS, is_hidden};

@@ -40,7 +40,7 @@ impl Collecting for Keyspace {
         passed_ms: u64,
         now_ms: u64,
     ) -> Vec<ExpiredKey> {
-        let confirmed = ConfirmedGarbage { upto, passed_ms, old: None };
+        let confirmed = ConfirmedGarbage { upto, passed_ms, side: None };
         let mut step = CollectionStep { budget: usize::MAX, ..CollectionStep::default() };
         for listings in keys.chunk_by(ListedKey::is_same_key) {
             self.collector().collect_listed(listings, &confirmed, &mut step, now_ms);

@@ -3,12 +3,13 @@
 mod last_resorts;
 mod names;
 mod one_server;
+mod stored_fences;
 
 use crate::planted::{assert_found, assert_found_in};
 use crate::seeds::seeds;
 use crate::simulator::plan::Plan;
 use crate::simulator::profiles::{
-    ABSENCES, ABSENCES_AND_MOVES, ABSENCES_AND_REMOVALS, ABSENCES_OF_TYPES,
+    ABSENCES, ABSENCES_AND_MOVES, ABSENCES_AND_REMOVALS, ABSENCES_AND_RESTARTS, ABSENCES_OF_TYPES,
 };
 use crate::simulator::runner::explore;
 use headcount_base::planted::Bug;
@@ -21,6 +22,11 @@ fn counts_and_members_are_exact_after_long_absences() {
 #[test]
 fn groups_collect_without_absent_members() {
     explore("groups_collect", &ABSENCES_AND_MOVES);
+}
+
+#[test]
+fn a_fence_that_outlives_restarts_brings_nothing_back() {
+    explore("a_fence_that_outlives_restarts", &ABSENCES_AND_RESTARTS);
 }
 
 #[test]

@@ -211,9 +211,9 @@ impl<V: Value> FullMembers for Collection<V> {
         self.tombstones.due(due).map(|record| Name::from_slice(record.name())).collect()
     }
 
-    fn hold(&mut self, name: &[u8]) {
+    fn move_tombstone(&mut self, name: &[u8], gc_epoch: GcEpoch) {
         if let Some(tombstone) = self.tombstones.get(name) {
-            self.tombstones.insert(name, &Tombstone { gc_epoch: GcEpoch::HELD, ..tombstone });
+            self.tombstones.insert(name, &Tombstone { gc_epoch, ..tombstone });
         }
     }
 

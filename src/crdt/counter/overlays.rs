@@ -2,8 +2,7 @@
 
 use super::Counter;
 use crate::{
-    BitOverlay, GcEpoch, Overlays, Register, RegisterOverlay, StringParts, Tombstones, Visible,
-    Write,
+    BitOverlay, Due, Overlays, Register, RegisterOverlay, StringParts, Tombstones, Visible, Write,
 };
 use headcount_base::Replica;
 
@@ -155,10 +154,10 @@ impl Counter {
         }
     }
 
-    /// Makes the overlay cells up to the GC epoch `upto` stable. If the `whole` key is causally
-    /// stable, also drops everything that is reset.
-    pub(crate) fn collect_with_overlays(&mut self, upto: GcEpoch, whole: bool) {
-        self.overlays.iter_mut().for_each(|overlays| overlays.collect(upto, whole));
+    /// Makes the overlay cells stable that are due. If the `whole` key is causally stable,
+    /// also drops everything that is reset.
+    pub(crate) fn collect_with_overlays(&mut self, due: Due, whole: bool) {
+        self.overlays.iter_mut().for_each(|overlays| overlays.collect(due, whole));
         self.drop_blank_overlays();
         if whole {
             self.collect();

@@ -40,13 +40,18 @@ impl Key {
         members.map(|(_, members)| members.narrow(due, max.max(1))).sum()
     }
 
-    /// Holds those of the due tombstones that absent members may need. `is_needed` gets the id of
-    /// the incarnation and the name of the member.
+    /// Holds those of the due tombstones that absent members may need, and releases the others.
+    /// `is_needed` gets the id of the incarnation and the name of the member.
     pub fn hold(&mut self, now_ms: u64, due: Due, is_needed: impl Fn(Tag, &[u8]) -> bool) {
         for Incarnation { id, collections, .. } in self.present_mut(now_ms) {
             for members in collections.each_mut() {
-                let names = members.due_names(due).into_iter();
-                names.filter(|name| is_needed(*id, name)).for_each(|name| members.hold(&name));
+                for name in members.due_names(due) {
+                    if is_needed(*id, &name) {
+                        members.move_tombstone(&name, GcEpoch::HELD);
+                    } else if due.has_held {
+                        members.move_tombstone(&name, due.upto);
+                    }
+                }
             }
         }
     }

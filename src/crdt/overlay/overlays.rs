@@ -2,7 +2,7 @@
 
 use super::{BitOverlay, RegisterOverlay};
 use crate::wire::{Decoder, Encoder, flag_if};
-use crate::{GcEpoch, Register, Tombstones};
+use crate::{Due, Register, Tombstones};
 use headcount_base::codec::Malformed;
 use headcount_base::{Replica, Stamp, Tag};
 
@@ -47,9 +47,9 @@ impl Overlays {
         self.registers.merge(&other.registers, tombstones);
     }
 
-    pub(crate) fn collect(&mut self, upto: GcEpoch, whole: bool) {
-        self.bits.collect(upto, whole);
-        self.registers.collect(upto, whole);
+    pub(crate) fn collect(&mut self, due: Due, whole: bool) {
+        self.bits.collect(due.of_bits(), whole);
+        self.registers.collect(due.of_registers(), whole);
     }
 
     pub(crate) fn drop_tombstones(&mut self) {

@@ -5,12 +5,17 @@
 //! have, and notes all names that it then has. That is its *fence*: no absent member knows what is
 //! written here under another name.
 
+use super::StoredFences;
+use super::noting::{Noting, continued_fence};
 use crate::caller::Now;
 use crate::peers::boots_digest;
 use crate::versions::VersionReports;
 use crate::wire::message::SideReport;
+use crate::wire::{FenceRecord, NamesId, NamesMessage};
 use headcount_base::{MonoMs, NodeId, is_planted};
-use headcount_store::{Keyspace, NameScan, OldNames};
+use headcount_store::{Keyspace, OldNames, SlotSet};
+use std::sync::Arc;
+use xxhash_rust::xxh3::xxh3_64;
 
 /// The side that this node announces.
 #[derive(Debug)]
@@ -28,8 +33,14 @@ pub(crate) struct Side {
 
 #[derive(Debug)]
 enum FenceStage {
-    Fetching { since_ms: MonoMs },
-    Scanning(NameScan),
+    Fetching {
+        since_ms: MonoMs,
+    },
+    /// What the node has fetched is durable once its own batch `synced_by` is.
+    Noting {
+        noting: Noting,
+        synced_by: u64,
+    },
     Standing,
 }
 
@@ -37,8 +48,21 @@ enum FenceStage {
 pub(crate) enum FenceChange {
     /// The node has to compare itself with the others of the side.
     Begun,
+    /// The node has to add a batch to its batch log, and sync its log.
+    Fetched,
+    /// The node has to ask a peer for old names.
+    Asking(NodeId, NamesMessage),
     /// Garbage may be collected, except under these names.
-    Built(OldNames),
+    Built(FenceRecord, Arc<OldNames>),
+}
+
+/// What building a fence depends on.
+#[derive(Clone, Copy)]
+pub(crate) struct FenceFacts<'a> {
+    pub(crate) reports: VersionReports<'a>,
+    pub(crate) stored: &'a StoredFences,
+    /// The key slots that this node keeps; `None` if there is only one group.
+    pub(crate) slots: Option<&'a SlotSet>,
 }
 
 impl Side {
@@ -56,7 +80,15 @@ impl Side {
     }
 
     pub(crate) fn is_scanning(&self) -> bool {
-        matches!(self.fence, Some((_, FenceStage::Scanning(_))))
+        matches!(&self.fence, Some((_, FenceStage::Noting { noting, .. })) if noting.is_scanning())
+    }
+
+    /// The old names, while this node is still getting them.
+    pub(crate) fn noting(&mut self) -> Option<&mut Noting> {
+        match &mut self.fence {
+            Some((_, FenceStage::Noting { noting, .. })) => Some(noting),
+            _ => None,
+        }
     }
 
     /// The other nodes of the side.
@@ -77,25 +109,54 @@ impl Side {
     pub(crate) fn build_fence(
         &mut self,
         keyspace: &Keyspace,
-        reports: VersionReports<'_>,
+        facts: FenceFacts<'_>,
         budget: usize,
         now: Now,
     ) -> Option<FenceChange> {
+        let (reports, me) = (facts.reports, facts.reports.identity.replica());
         if let Some((id, FenceStage::Fetching { since_ms })) = self.fence
             && (self.others(reports).all(|node| reports.has_compared_with(node, since_ms))
                 || is_planted!(FenceWithoutRounds))
         {
-            self.fence = Some((id, FenceStage::Scanning(NameScan::default())));
+            let (noting, synced_by) = (self.begin_noting(id, facts), reports.versions.held(me) + 1);
+            self.fence = Some((id, FenceStage::Noting { noting, synced_by }));
+            return Some(FenceChange::Fetched);
         }
         let Some((_, stage)) = &mut self.fence else {
             self.fence =
                 Some((self.agreed_id(reports)?, FenceStage::Fetching { since_ms: now.mono_ms }));
             return Some(FenceChange::Begun);
         };
-        let FenceStage::Scanning(scan) = stage else { return None };
-        let names = scan.step(keyspace, budget)?;
+        let FenceStage::Noting { noting, synced_by } = stage else { return None };
+        noting.scan_some(keyspace, budget);
+        if let Some((node, question)) = noting.take_question(now.mono_ms) {
+            return Some(FenceChange::Asking(node, question));
+        }
+        let is_synced = reports.certain().get(&me).is_some_and(|seq| seq >= synced_by);
+        let names = noting.names().filter(|_| is_synced)?.clone();
+        let record = FenceRecord { id: noting.id, absent: self.absent.clone() };
         *stage = FenceStage::Standing;
-        Some(FenceChange::Built(if is_planted!(NoOldNames) { OldNames::default() } else { names }))
+        Some(FenceChange::Built(
+            record,
+            if is_planted!(NoOldNames) { Arc::default() } else { names },
+        ))
+    }
+
+    /// Chooses the old names for the fence with this id.
+    fn begin_noting(&self, fence: u64, facts: FenceFacts<'_>) -> Noting {
+        let FenceFacts { reports, stored, slots } = facts;
+        let (own, of) =
+            (stored.report(Some(&self.absent)), |it| reports.of(it)?.fences.0.as_deref());
+        let all = self.others(reports).map(of).chain([Some(&own)]);
+        let lacked = slots.map(SlotSet::others).unwrap_or_default();
+        let lacked: Vec<u8> = lacked.iter().flat_map(u16::to_le_bytes).collect();
+        let continued = continued_fence(all, &self.absent);
+        let id = NamesId { fence: continued.unwrap_or(fence), slots: xxh3_64(&lacked) };
+        let holder = self.others(reports).find(|node| {
+            reports.view.is_in_my_group(*node)
+                && of(*node).is_some_and(|it| it.stored.iter().any(|record| record.id == id))
+        });
+        Noting::new(id, stored, holder.filter(|_| continued.is_some()))
     }
 
     /// The id of the fence, if all nodes of the side announce the same absent members.

@@ -1,7 +1,7 @@
 //! Answers what the nodes of a side have confirmed under their fence.
 //!
-//! Young names are written only in the current batch logs of these nodes. Other batch logs do not
-//! count, because they may have gaps that only an absent member can fill.
+//! Only the current batch logs of these nodes count. Others may have gaps that only an absent
+//! member can fill. A node announces the fence once it durably has all that the side has of them.
 
 use super::Side;
 use crate::garbage::Confirmations;
@@ -65,5 +65,13 @@ impl Confirmations for SideReports<'_> {
 
     fn reports(&self) -> impl Iterator<Item = Option<&VersionReport>> {
         self.by_node().map(|(_, report)| report)
+    }
+
+    fn is_majority(&self) -> bool {
+        let view = self.all.view;
+        let group = || view.members().map(|it| it.node).filter(|node| view.is_in_my_group(*node));
+        let is_here = |node: &NodeId| !self.side.absent.contains(node);
+        let (here, all) = (group().filter(is_here).count(), group().count());
+        2 * here > all || 2 * here == all && group().min().is_some_and(|it| is_here(&it))
     }
 }

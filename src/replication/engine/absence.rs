@@ -1,7 +1,7 @@
 //! Connects the rules for absent members (R9) with the other parts of the engine.
 
 use super::ReplicationEngine;
-use crate::absence::{FenceChange, HeldGarbage, Presence, Side, budget_bytes};
+use crate::absence::{FenceChange, FenceFacts, HeldGarbage, Presence, Side, budget_bytes};
 use crate::anti_entropy::SecondRound;
 use crate::caller::Now;
 use crate::journal::Journal;
@@ -9,7 +9,7 @@ use crate::peers::PeerState;
 use crate::status::GarbageStatus;
 use crate::versions::VersionReports;
 use crate::wire::message::{SideReport, VersionReport};
-use crate::wire::{Greeting, vector};
+use crate::wire::{Greeting, Packet, vector};
 use headcount_base::{NodeId, is_planted};
 use headcount_store::Keyspace;
 use rand::RngExt;
@@ -23,7 +23,7 @@ impl ReplicationEngine {
         let away = self.review_members(now);
         let waits_long = self.collector.since_ms().is_some_and(|it| now.mono_ms >= it + LAGGING_MS);
         if keyspace.has_peers() && (waits_long || !self.absence.awaited.is_empty()) {
-            self.absence.garbage.measure(keyspace, self.collector.old_names_bytes(), now);
+            self.absence.garbage.measure(keyspace, self.absence.stored.heap_bytes(), now);
         } else {
             self.absence.garbage = HeldGarbage::default();
         }
@@ -42,6 +42,7 @@ impl ReplicationEngine {
             side => {
                 bytes > budget.saturating_add(side.as_ref().map_or(0, |it| it.connected_bytes))
                     || self.sides_of_peers().any(|side| side.absent == away)
+                    || self.absence.stored.records().any(|fence| fence.absent == away)
             }
         };
         if is_needed && !away.is_empty() && self.may_have_side(now) {
@@ -110,23 +111,35 @@ impl ReplicationEngine {
 
     /// Takes the next step in building the fence of this node's side.
     pub(super) fn build_fence(&mut self, keyspace: &Keyspace, now: Now) {
-        let ReplicationEngine { identity, versions, view, peers, absence, .. } = self;
+        let ReplicationEngine { identity, versions, view, peers, absence, moves, .. } = self;
         let Some(side) = &mut absence.side else { return };
         let (reports, page) =
             (VersionReports { identity, versions, view, peers }, identity.settings().page);
-        match side.build_fence(keyspace, reports, 8 * page.budget().members, now) {
+        let slots = moves.division().map(|division| division.kept());
+        let facts = FenceFacts { reports, stored: &absence.stored, slots };
+        match side.build_fence(keyspace, facts, 8 * page.budget().members, now) {
             Some(FenceChange::Begun) => {
                 let others: Vec<NodeId> = side.others(reports).collect();
                 others.into_iter().for_each(|node| peers.compare_after(node, now));
             }
-            Some(FenceChange::Built(names)) => {
+            Some(FenceChange::Fetched) => {
+                self.append_empty_batch(keyspace, now);
+                self.sync_log();
+                self.ticks.wake_soon();
+            }
+            Some(FenceChange::Asking(node, question)) => {
+                let frame = Packet::OldNames(question).to_frame();
+                peers.get_mut(&node).into_iter().for_each(|peer| peer.send_if_room(frame.clone()));
+            }
+            Some(FenceChange::Built(record, names)) => {
                 let absent: Vec<_> = side.absent.iter().map(|node| format!("{node:08x}")).collect();
                 tracing::info!(
                     "Too much deleted and expired data waits for {} (cluster-garbage-budget). \
-                     Of keys and members that are created from now on, nothing will",
+                     Nothing waits of keys and members that are created during the absence",
                     absent.join(", ")
                 );
-                self.collector.begin_fence(names, now);
+                absence.stored.store(record, names.clone());
+                self.collector.begin_fence(names, versions.may(), now);
                 self.journal.iter_mut().for_each(Journal::withdraw_stable);
             }
             None => {}
@@ -189,7 +202,7 @@ impl ReplicationEngine {
 
     /// Records that data is about to be exchanged with a peer.
     pub(super) fn note_visit(&mut self, node: NodeId, now: Now) {
-        self.end_side_without(node);
+        self.absence.stored.note_contact(node);
         if let Some(peer) = self.peers.get(&node) {
             self.absence.visits.note_contact(node, (peer.address(), peer.boot_id()), now);
         }

@@ -121,6 +121,7 @@ impl ReplicationEngine {
         self.gate.close(LocalData::Lacking, now);
         self.gate.note_progress(now.mono_ms);
         self.end_side();
+        self.absence.stored.clear();
         self.abandon_tenure(keyspace);
         self.roles.quorum.withdraw_vote();
         self.roles.quorum.voters.lacks_writes = self.needs_quorum();

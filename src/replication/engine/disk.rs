@@ -1,6 +1,7 @@
 //! What a node may do only once its records are durable (R7), and how it starts from them.
 
 use super::ReplicationEngine;
+use crate::absence::StoredFences;
 use crate::admission::Provenance;
 use crate::caller::Now;
 use crate::identity::ReplicaIdentity;
@@ -110,6 +111,10 @@ impl ReplicationEngine {
         let is_whole = !is_stale && !is_partial;
         for (node, peer) in engine.peers.iter_mut() {
             peer.sync.set_acquainted(is_whole && !nodes.contains(node));
+        }
+        if replica_state.view.len() > 1 {
+            engine.absence.stored =
+                StoredFences::loaded(replica_state.fences, replica_state.old_names);
         }
         engine.staleness.old_since_ms = since_ms;
         engine.staleness.downtime_ms =

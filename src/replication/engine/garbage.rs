@@ -81,11 +81,17 @@ impl ReplicationEngine {
         {
             // A report that covers this batch shows that its sender was still on the side after the
             // GC epoch. An earlier one may precede a contact that has brought the garbage here.
-            let (me, division) = (self.me(), self.moves.division());
-            let frame = self.outbound.append_empty(&BatchContext { keyspace, me, division, now });
-            self.record_batches(&[frame]);
+            self.append_empty_batch(keyspace, now);
         }
         self.collector.close(keyspace, listed, (self.versions.holds(), self.versions.may()));
+    }
+
+    /// Adds a batch without keys to the batch log, whose number marks this moment.
+    pub(super) fn append_empty_batch(&mut self, keyspace: &Keyspace, now: Now) {
+        self.close_batch();
+        let (me, division) = (self.me(), self.moves.division());
+        let frame = self.outbound.append_empty(&BatchContext { keyspace, me, division, now });
+        self.record_batches(&[frame]);
     }
 
     /// Drops some of the garbage that all members have confirmed, or all on this node's side.

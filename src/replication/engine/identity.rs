@@ -2,6 +2,7 @@
 //! without data after it was removed or reset.
 
 use super::ReplicationEngine;
+use crate::absence::StoredFences;
 use crate::admission::Provenance;
 use crate::anti_entropy::RecentMerges;
 use crate::caller::Now;
@@ -61,6 +62,7 @@ impl ReplicationEngine {
     ) {
         self.close_batch();
         self.end_side();
+        self.absence.stored = StoredFences::default();
         let mut new = node.in_epoch(self.me().epoch);
         while new.epoch == self.me().epoch && !is_planted!(EpochKeptAfterRemoval) {
             new.epoch = self.rng.random();

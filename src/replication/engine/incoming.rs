@@ -147,7 +147,10 @@ impl ReplicationEngine {
     ) -> Result<(NodeId, Replica), InputFault> {
         let (node, sender) =
             self.peers.heard(connection, true, now).ok_or(InputFault::Superseded)?;
-        self.end_side_without(node);
+        if !self.may_meet(node) {
+            self.peers.hang_up(node, "this node has yet to log that the peer is back");
+            return Err(InputFault::Superseded);
+        }
         Ok((node, sender))
     }
 

@@ -78,6 +78,9 @@ impl ReplicationEngine {
         self.ticks.wake_soon();
         self.check_side(now);
 
+        if let Some(before) = before.as_ref().filter(|it| it.is_member()) {
+            self.review_stored_fences(node, before.incarnation);
+        }
         let Some(after) = self.view.get(node) else { return false };
         self.peers.follow(before.as_ref(), after, self.outbound.batch_log().sent(), now);
         // A former member may have more of this node's open epochs, and will not be asked.
@@ -90,8 +93,10 @@ impl ReplicationEngine {
     /// Ends the membership of a node that has left or is being removed. Returns false if it was not
     /// a member.
     pub(super) fn remove_member(&mut self, node: NodeId, state: MemberState, why: &str) -> bool {
+        let incarnation = self.view.get(node).map_or(0, |entry| entry.incarnation);
         let is_removed = self.view.set_state(node, state);
         if is_removed {
+            self.review_stored_fences(node, incarnation);
             self.identity.abandon_open_epochs();
             self.peers.remove(node, why);
             self.ticks.wake_soon();

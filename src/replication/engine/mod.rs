@@ -50,6 +50,7 @@ mod roles;
 mod roster;
 mod rounds;
 mod rules;
+mod stored_fences;
 mod survivors;
 mod synced;
 mod ticks;
@@ -254,6 +255,7 @@ impl ReplicationEngine {
         }
         self.follow_detector(now);
         self.close_silent_connections(now);
+        self.give_up_fences_for_backup(now);
         self.go_on_deleting(keyspace, now);
         self.flush_and_request_acks(keyspace, now);
         if self.outbound.batch_log().is_freeing() {

@@ -47,6 +47,7 @@ impl ReplicationEngine {
                 self.receive_for_recorder(keyspace, node, message, now);
                 return Affected::AllPeers;
             }
+            Packet::OldNames(message) => self.receive_old_names(node, message),
             Packet::HealthReport(report) => peer.set_health_report(*report, now),
             Packet::Claims(fingerprints) => {
                 keyspace.claims.compare(fingerprints, now.wall_ms.get())

@@ -147,7 +147,7 @@ impl ReplicationEngine {
             && self.peers.iter().all(is_settled)
     }
 
-    fn version_report(&self) -> VersionReport {
+    pub(super) fn version_report(&self) -> VersionReport {
         let holds = self.reports().certain().clone();
         self.assert_durable(&holds);
         // With a journal, incarnations are announced as causally stable only once that is durable.
@@ -176,6 +176,7 @@ impl ReplicationEngine {
             omitted: Default::default(),
             retried_writers: TrailingField(self.folding.retried_writers.clone()),
             displaced_minutes: TrailingField(self.view.departures.displaced_minutes.clone()),
+            fences: TrailingField(self.absence.fence_report()),
         }
     }
 

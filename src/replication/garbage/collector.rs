@@ -19,7 +19,7 @@ use super::gc_epoch::{ClosedGcEpoch, GarbageMarks, GcPhase, Pass, SharedTombston
 use crate::caller::Now;
 use crate::wire::VersionVector;
 use crate::wire::message::VersionReport;
-use crate::wire::vector::covers;
+use crate::wire::vector::{covers, join};
 use headcount_base::{MonoMs, Name, UnixMs};
 use headcount_crdt::{Dropped, GcEpoch};
 use headcount_store::{ExpiredKey, Keyspace, OldNames};
@@ -58,6 +58,11 @@ pub(crate) trait Confirmations {
     /// The latest version report of each other member, or `None` if it names another view. The
     /// collector asserts its rules on these.
     fn reports(&self) -> impl Iterator<Item = Option<&VersionReport>>;
+    /// Whether the nodes that confirm are most of this node's group, or the half with the lowest
+    /// node id.
+    fn is_majority(&self) -> bool {
+        true
+    }
 }
 
 /// A step that the collector has taken. Replaying merges would not repeat it, so the journal has to
@@ -87,7 +92,9 @@ pub(crate) struct Collector {
     closed_ms: UnixMs,
     closing: Closing,
     /// While a fence is active, the names whose garbage stays. No list names that garbage.
-    old: Option<OldNames>,
+    old: Option<Arc<OldNames>>,
+    /// Whether the next GC epoch lists all garbage again, because a fence has ended.
+    is_relisting: bool,
     /// The marks of the garbage that no closed GC epoch lists.
     unlisted: GarbageMarks,
     /// Whether the last step has left confirmed garbage.
@@ -160,8 +167,11 @@ impl Collector {
         Some((oldest.closed.mono_ms, &oldest.may))
     }
 
-    /// Collects only the garbage of other names than the `old` ones from now on.
-    pub(crate) fn begin_fence(&mut self, old: OldNames, now: Now) {
+    /// Collects only the garbage of other names than the `old` ones from now on. The upper bound
+    /// `may` covers a batch that has followed all that this node fetched for the fence.
+    pub(crate) fn begin_fence(&mut self, old: Arc<OldNames>, may: &VersionVector, now: Now) {
+        // A deletion in a batch log that has ended must count as collected, too (R8).
+        self.gc_epochs.iter_mut().for_each(|closed| join(&mut closed.may, may));
         self.unlisted.since_ms.get_or_insert(now.mono_ms);
         self.gc_epochs.iter().for_each(|closed| self.unlisted.join(closed.marks));
         self.old = Some(old);
@@ -172,11 +182,8 @@ impl Collector {
     pub(crate) fn end_fence(&mut self) {
         self.gc_epochs.clear();
         (self.old, self.closing, self.is_collecting) = (None, Closing::Discarded, false);
+        self.is_relisting = true;
         self.withdraw_stable();
-    }
-
-    pub(crate) fn old_names_bytes(&self) -> usize {
-        self.old.as_ref().map_or(0, OldNames::heap_bytes)
     }
 
     /// Begins to watch the GC epochs that wait now.
@@ -238,7 +245,8 @@ impl Collector {
         (holds, may): (&VersionVector, &VersionVector),
     ) {
         let marks = self.old.is_none().then(|| std::mem::take(&mut self.unlisted));
-        let closed = ClosedGcEpoch::new(listed, (holds, may), marks.unwrap_or_default());
+        let mut closed = ClosedGcEpoch::new(listed, (holds, may), marks.unwrap_or_default());
+        closed.has_held = std::mem::take(&mut self.is_relisting);
         if keyspace.take_deleted_in(closed.gc_epoch) {
             self.record.note(closed.gc_epoch, may);
         }
@@ -288,7 +296,7 @@ impl Collector {
             return Vec::new();
         }
         let mut pass =
-            Pass { keyspace, members, old: self.old.as_ref(), now, budget, steps: Vec::new() };
+            Pass { keyspace, members, old: self.old.as_deref(), now, budget, steps: Vec::new() };
         for closed in &mut self.gc_epochs {
             if closed.phase == GcPhase::Noted && !self.holds_drops && pass.budget > 0 {
                 closed.collect(&mut pass, &self.record);

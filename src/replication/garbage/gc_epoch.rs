@@ -10,7 +10,8 @@ use crate::wire::vector::{covers, join};
 use headcount_base::{MonoMs, assert_rule};
 use headcount_crdt::{Due, GcEpoch};
 use headcount_store::{
-    CHUNK_KEYS, CollectionStep, ConfirmedGarbage, ExpiredKey, Keyspace, ListedKey, OldNames,
+    CHUNK_KEYS, CollectionStep, ConfirmedBySide, ConfirmedGarbage, ExpiredKey, Keyspace, ListedKey,
+    OldNames,
 };
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -57,6 +58,8 @@ pub(super) struct ClosedGcEpoch {
     /// Whether everything that had expired when the GC epoch was closed is recorded in it or in an
     /// earlier one.
     pub(super) is_swept: bool,
+    /// Whether it lists the garbage that an earlier fence has held.
+    pub(super) has_held: bool,
     pub(super) marks: GarbageMarks,
     pub(super) phase: GcPhase,
     /// The keys that have yet to take the step to the next phase.
@@ -92,6 +95,7 @@ impl ClosedGcEpoch {
             holds: listed.holds.unwrap_or_else(|| holds.clone()),
             closed: listed.at,
             is_swept: listed.is_swept,
+            has_held: false,
             marks: GarbageMarks { since_ms: marks.since_ms.or(Some(listed.at.mono_ms)), ..marks },
             phase: GcPhase::Noted,
             waiting: listed.keys.into(),
@@ -117,6 +121,7 @@ impl ClosedGcEpoch {
     pub(super) fn absorb(&mut self, older: &ClosedGcEpoch) {
         join(&mut self.may, &older.may);
         self.marks.join(older.marks);
+        self.has_held |= older.has_held;
         let mut keys: Vec<_> =
             older.chunks().chain(self.chunks()).flat_map(|it| it.iter().copied()).collect();
         keys.sort();
@@ -148,7 +153,12 @@ impl ClosedGcEpoch {
         );
         record.note(self.gc_epoch, &may);
         let passed_ms = members.passed_ms().min(now.wall_ms).get();
-        let confirmed = ConfirmedGarbage { upto: self.gc_epoch, passed_ms, old };
+        let side = old.map(|old| ConfirmedBySide {
+            old,
+            reviews_held: self.has_held,
+            settles_registers: members.is_majority(),
+        });
+        let confirmed = ConfirmedGarbage { upto: self.gc_epoch, passed_ms, side };
         let mut step = CollectionStep { budget, rest: self.position.1, dropped: Vec::new() };
         while let Some(chunk) = self.waiting.front().filter(|_| step.budget > 0) {
             if let Some(listings) = chunk[self.position.0..].chunk_by(ListedKey::is_same_key).next()

@@ -24,13 +24,13 @@ use super::garbage::CollectorStep;
 use super::progress::DrainProgress;
 use super::wire::batch::Deltas;
 use super::wire::vector::covers;
-use super::wire::{EncodedFrame, PeerFrame, VersionVector};
+use super::wire::{EncodedFrame, NamesPage, PeerFrame, VersionVector};
 use coverage::{Coverage, suspended};
 use headcount_base::{NodeId, Replica, Stamp, UnixMs};
 use headcount_store::SlotSet;
 use record_group_count::RecordGroupCount;
 use serde::{Deserialize, Serialize};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 /// Record kind: a batch. The payload is the node id (4 bytes), then the payload of the batch.
 pub(crate) const BATCH: u8 = 1;
@@ -77,6 +77,8 @@ pub(crate) const STATE_IN_SAME_VIEW: u8 = 16;
 /// Record kind: the beginning of a batch of this node, which a start has found in the redo file.
 /// The payload is that of [`BATCH`].
 pub(crate) const OPEN_BATCH: u8 = 17;
+/// Record kind: a [`NamesPage`] of a fence that the next [`ReplicaState`] names.
+pub(crate) const OLD_NAMES: u8 = 18;
 /// Flag that is added to [`BATCH`] for a batch of this node itself.
 pub(crate) const OWN: u8 = 32;
 /// Flag that is added to the kind of a record with a compressed payload.
@@ -115,6 +117,7 @@ pub(crate) fn has_states(kind: u8) -> bool {
             | FRESH_STATE
             | SUSPENDED
             | RESUMED
+            | OLD_NAMES
     )
 }
 
@@ -194,6 +197,11 @@ pub(crate) struct Journal {
     count: RecordGroupCount,
     /// With whom this node may connect, according to the durable records.
     announced: Announced,
+    /// The members that a fence would lack after a crash, each with the last record group that
+    /// stores such a fence.
+    fenced_off: BTreeMap<NodeId, u64>,
+    /// Whether a snapshot begins after the next record group.
+    pub(crate) is_snapshot_next: bool,
     /// The drain whose record group a client of a peer waits for.
     pub(crate) awaited_drain: u64,
 }
@@ -231,6 +239,15 @@ impl Journal {
         {
             self.push(kind, payload);
         }
+    }
+
+    pub(crate) fn old_names(&mut self, page: &NamesPage) {
+        self.push(OLD_NAMES, postcard::to_stdvec(page).unwrap_or_default());
+    }
+
+    /// The members that a stored fence would lack after a crash.
+    pub(crate) fn fenced_off(&self) -> impl Iterator<Item = NodeId> {
+        self.fenced_off.keys().copied()
     }
 
     /// Records that the node has dropped all keys in these slots.
@@ -404,6 +421,7 @@ impl Journal {
     /// Logs states of keys again. Recovery can use them once the snapshot that now begins is
     /// complete.
     pub(crate) fn begin_snapshot(&mut self) {
+        self.is_snapshot_next = true;
         if let Coverage::Suspended { last } = self.coverage {
             self.coverage = Coverage::Awaited { last };
             // The next record group then records what the node holds, even if that has not changed.
@@ -441,6 +459,8 @@ impl Journal {
     ) -> RecordGroup {
         (self.last_taken, self.total_taken) = (self.last_taken + 1, self.total_taken + 1);
         replica_state.record_groups = self.count.of(self.total_taken);
+        let absent = replica_state.fences.iter().flat_map(|fence| &fence.absent);
+        self.fenced_off.extend(absent.map(|node| (*node, self.last_taken)));
         let JournalRecord { kind, payload } =
             replica_state.record_after(self.replica_state.as_ref());
         self.push(kind, payload);
@@ -464,6 +484,7 @@ impl Journal {
         progress: &DrainProgress,
     ) -> Option<VersionVector> {
         self.last_logged = self.last_logged.max(record_group);
+        self.fenced_off.retain(|_, last| *last >= self.last_logged);
         if let Some(mark) = self.marks.iter().rev().find(|mark| mark.number <= record_group) {
             self.announced = mark.claims.announced.clone();
             self.logged_holds.clone_from(&mark.claims.holds);

@@ -5,21 +5,22 @@ use super::collections::read_tombstones;
 use super::replica_state::ReplicaState;
 use super::{
     BATCH, COMPRESSED, DIVIDED_STATE, DROPPED, DROPPED_SLOTS, ExpiredIncarnations, FRESH_STATE,
-    FreshState, OPEN_BATCH, OWN, REMOVED, REMOVED_AND_BATCH, REPLICA_STATE, RESUMED, Removed,
-    STABLE, STATE_IN_SAME_GROUPS, STATE_IN_SAME_VIEW, STATE_WITH_SAME_WRITES, STATES, SUSPENDED,
-    has_states,
+    FreshState, OLD_NAMES, OPEN_BATCH, OWN, REMOVED, REMOVED_AND_BATCH, REPLICA_STATE, RESUMED,
+    Removed, STABLE, STATE_IN_SAME_GROUPS, STATE_IN_SAME_VIEW, STATE_WITH_SAME_WRITES, STATES,
+    SUSPENDED, has_states,
 };
+use crate::absence::ArrivedNames;
 use crate::admission::Provenance;
 use crate::caller::InputFault;
 use crate::wire::batch::{BatchHead, EncodedStates, FRAME_BYTES_MAX};
-use crate::wire::{batch, decompress};
+use crate::wire::{NamesId, NamesPage, batch, decompress};
 use headcount_base::codec::Malformed;
 use headcount_base::{Name, Replica, UnixMs};
 use headcount_crdt::{Dropped, GcEpoch};
 use headcount_store::{KeyRef, Keyspace, LoadPartition, LoadedState, SlotSet};
 use serde::de::DeserializeOwned;
 use std::borrow::Cow;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Number of states that are merged at once: enough that several of them are in one shard.
 const AT_ONCE: usize = 8_192;
@@ -44,6 +45,8 @@ pub struct JournalReplay {
     /// Since when (Unix ms) the journal was suspended. Until it is resumed, only the identity of
     /// the node is read from it.
     suspended_ms: Option<UnixMs>,
+    /// The old names of the stored fences.
+    old_names: BTreeMap<NamesId, ArrivedNames>,
 }
 
 /// What remains to be done for a record.
@@ -148,7 +151,8 @@ impl JournalReplay {
             let has_gap = self.gap_records.contains(&record);
             self.replica_state().note_batch(replica, seq, has_gap);
         }
-        Some(ReplicaState { stale_since_ms: self.suspended_ms, ..self.replica_state? })
+        let (stale_since_ms, old_names) = (self.suspended_ms, self.old_names);
+        Some(ReplicaState { stale_since_ms, old_names, ..self.replica_state? })
     }
 
     /// Applies the next record.
@@ -229,6 +233,11 @@ impl JournalReplay {
             }
             RESUMED => {
                 self.suspended_ms = None;
+                ReplayStep::Done
+            }
+            OLD_NAMES => {
+                let page: NamesPage = read(&payload)?;
+                self.old_names.entry(page.id).or_default().add(page);
                 ReplayStep::Done
             }
             STABLE => {
@@ -348,6 +357,7 @@ impl JournalReplay {
         {
             replica_state.provenance = before.provenance.clone();
         }
+        self.old_names.retain(|id, _| replica_state.fences.iter().any(|it| it.id == *id));
         // Keys take the least memory if the store knows its replica id before they are loaded.
         if let Some(me) = replica_state.continues_as().filter(|_| self.replica_state.is_none()) {
             keyspace.begin_as(me);

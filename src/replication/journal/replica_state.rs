@@ -5,12 +5,16 @@ use super::{
     DIVIDED_STATE, JournalRecord, REPLICA_STATE, RESERVED_MS, STATE_IN_SAME_GROUPS,
     STATE_IN_SAME_VIEW,
 };
+use crate::absence::ArrivedNames;
 use crate::admission::Provenance;
 use crate::groups::SlotMap;
 use crate::identity::Epochs;
 use crate::versions::Inbound;
 use crate::wire::message::TrailingField;
-use crate::wire::{Departures, ProtocolVersion, VersionVector, ViewEntry, VoterRecord, vector};
+use crate::wire::{
+    Departures, FenceRecord, NamesId, ProtocolVersion, VersionVector, ViewEntry, VoterRecord,
+    vector,
+};
 use headcount_base::{NodeId, Replica, Stamp, UnixMs, is_planted};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -41,7 +45,7 @@ pub struct ReplicaState {
     #[serde(skip)]
     pub(crate) slot_map: SlotMap,
     /// The protocol version that all members have announced, so that a node which restarts while
-    /// one is away goes on using it. This number and the next five fields end each record.
+    /// one is away goes on using it. This number and the next six fields end each record.
     /// Records of earlier releases may end before any of them.
     #[serde(skip)]
     pub(crate) common_version: ProtocolVersion,
@@ -55,6 +59,8 @@ pub struct ReplicaState {
     /// The voters of `primary-quorum`.
     #[serde(skip)]
     pub(crate) voters: VoterRecord,
+    #[serde(skip)]
+    pub(crate) fences: Vec<FenceRecord>,
     /// A record omits this field if it is that of the previous one.
     #[serde(skip)]
     pub(crate) provenance: Provenance,
@@ -62,6 +68,9 @@ pub struct ReplicaState {
     /// without a snapshot.
     #[serde(skip)]
     pub(crate) stale_since_ms: Option<UnixMs>,
+    /// The old names of the `fences`, if this state was loaded. They have records of their own.
+    #[serde(skip)]
+    pub(crate) old_names: BTreeMap<NamesId, ArrivedNames>,
 }
 
 /// What precedes the slot map in a record. Only earlier releases have stored any nodes.
@@ -154,7 +163,7 @@ impl ReplicaState {
         let first = (self.common_version.to_stored(), &self.unfetched, &self.departures);
         // Each 0 stands for a field that only earlier releases have used.
         let rest = (first, restored_ms, 0u8, &self.voters, 0u8, &self.departures.displaced_minutes);
-        payload.extend(postcard::to_stdvec(&rest).unwrap_or_default());
+        payload.extend(postcard::to_stdvec(&(rest, &self.fences)).unwrap_or_default());
         if has_provenance {
             payload.extend(postcard::to_stdvec(&self.provenance).unwrap_or_default());
         }
@@ -210,6 +219,7 @@ impl ReplicaState {
             (_, rest) = postcard::take_from_bytes::<Vec<&[u8]>>(rest).unwrap_or_default();
             (state.departures.displaced_minutes, rest) =
                 postcard::take_from_bytes(rest).unwrap_or_default();
+            (state.fences, rest) = postcard::take_from_bytes(rest).unwrap_or_default();
             state.provenance = postcard::from_bytes(rest).unwrap_or_default();
         }
         Some(state)
@@ -230,6 +240,7 @@ impl ReplicaState {
             && self.departures == later.departures
             && self.restored_ms == later.restored_ms
             && self.voters == later.voters
+            && self.fences == later.fences
             && self.epochs.are_like(&later.epochs)
     }
 
@@ -245,6 +256,7 @@ impl ReplicaState {
         (self.epochs, self.record_groups) = (later.epochs, later.record_groups);
         (self.common_version, self.departures) = (later.common_version, later.departures);
         (self.restored_ms, self.voters) = (later.restored_ms, later.voters);
+        self.fences = later.fences;
     }
 
     /// Records that states were pulled, whose upper bound is `may`.

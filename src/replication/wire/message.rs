@@ -147,6 +147,7 @@ pub struct VersionReport {
     pub(crate) retried_writers: TrailingField<Vec<Replica>>,
     /// The field of this name in `departures`, which does not encode it.
     pub(crate) displaced_minutes: TrailingField<BTreeMap<NodeId, u32>>,
+    pub(crate) fences: TrailingField<Option<Box<super::FenceReport>>>,
 }
 
 impl VersionReport {

@@ -30,6 +30,7 @@ mod shared_settings;
 mod short_frames;
 mod single_server_packet;
 mod standing;
+mod stored_fence;
 mod synced_message;
 pub mod transfer;
 mod tunnel;
@@ -67,6 +68,7 @@ pub(crate) use recorder_message::{
 pub use shared_settings::{SharedSettings, UserDigest, UserDigests};
 pub use single_server_packet::{SingleServerMessage, SingleServerPacket};
 pub(crate) use standing::{Consent, Standing};
+pub(crate) use stored_fence::{FenceRecord, FenceReport, NamesId, NamesMessage, NamesPage};
 pub(crate) use synced_message::{SyncedAnswer, SyncedMessage};
 pub use tunnel::Tunnel;
 pub(crate) use vector::VersionVector;

@@ -16,8 +16,8 @@ use super::frame::{EncodedFrame, PeerFrame};
 use super::message::{ControlMessage, KIND_CONTROL};
 use super::packet_body::{Fields, PacketBody};
 use super::{
-    HealthReport, Marks, Notice, QuorumMessage, RecorderMessage, SingleServerPacket, Standing,
-    SyncedMessage, VersionVector,
+    HealthReport, Marks, NamesMessage, Notice, QuorumMessage, RecorderMessage, SingleServerPacket,
+    Standing, SyncedMessage, VersionVector,
 };
 use crate::slot_map::SlotMap;
 
@@ -89,6 +89,8 @@ packets! { 'p;
     Unheard(()) = [0xf5; 5],
     /// Asks the receiver to sync its log at once, because WAITAOF, a move or CLUSTER LEAVE waits.
     DiskRequest(()) = [0xf4; 5],
+    /// A question for the old names of a fence, or a page of them.
+    OldNames(NamesMessage) = [0xf3; 5],
 }
 
 impl<'p> Packet<'p> {
@@ -141,6 +143,7 @@ impl<'p> Packet<'p> {
             | Packet::SingleServer(_)
             | Packet::HealthReport(_)
             | Packet::Claims(_)
+            | Packet::OldNames(_)
             | Packet::Detector(_) => false,
         }
     }

@@ -39,8 +39,19 @@ pub struct ConfirmedGarbage<'a> {
     pub upto: GcEpoch,
     /// The Unix time that all clocks have reached. Members that expire later stay.
     pub passed_ms: u64,
-    /// The names whose garbage stays, if some members are absent.
-    pub old: Option<&'a OldNames>,
+    /// What applies if some members are absent.
+    pub side: Option<ConfirmedBySide<'a>>,
+}
+
+/// What may be collected with the confirmations of one side alone (docs/design/absence.md).
+#[derive(Clone, Copy, Debug)]
+pub struct ConfirmedBySide<'a> {
+    /// The names whose garbage stays.
+    pub old: &'a OldNames,
+    /// Whether the keys may hold tombstones for an earlier fence, which had other old names.
+    pub reviews_held: bool,
+    /// Whether the registers of young keys become stable. Only one side may do that.
+    pub settles_registers: bool,
 }
 
 /// A step of garbage collection.
@@ -90,8 +101,9 @@ impl TombstoneCollector<'_> {
         now_ms: u64,
     ) {
         let Some(listed) = listings.first() else { return };
-        let all = confirmed.old.map_or(confirmed.upto.into(), |_| Due::on_side(confirmed.upto));
-        let mut due = step.rest.take().unwrap_or(all);
+        let (old, all) = (confirmed.side.map(|side| side.old), Due::from(confirmed.upto));
+        let skips_held = confirmed.side.is_some_and(|side| !side.reviews_held);
+        let mut due = step.rest.take().unwrap_or(if skips_held { all.on_side() } else { all });
         for name in self.names_of(*listed) {
             let key = listed.named(&name);
             self.keyspace.purge_in_steps(key, now_ms);
@@ -109,7 +121,7 @@ impl TombstoneCollector<'_> {
             let is_unlisted = !has_gc_epochs && !is_whole && entry.flags.has(HAS_TOMBSTONES);
             shard.collected = shard.collected.max(confirmed.upto);
             self.edit_garbage(&mut shard, key, now_ms, |_, state| {
-                let is_old = |id| confirmed.old.is_some_and(|old| old.has_incarnation(key, id));
+                let is_old = |id| old.is_some_and(|old| old.has_incarnation(key, id));
                 let tables = state.collect_tables(now_ms, due, |id| !is_old(id));
                 step.budget =
                     step.budget.saturating_sub(state.narrow(now_ms, &mut due, step.budget));
@@ -258,13 +270,20 @@ impl TombstoneCollector<'_> {
         key: KeyRef<'_>,
         state: &mut Key,
         confirmed: &ConfirmedGarbage<'_>,
-        (due, is_whole): (Due, bool),
+        (mut due, is_whole): (Due, bool),
         now_ms: u64,
     ) -> (Collected, Dropped) {
-        let ConfirmedGarbage { passed_ms, old, .. } = *confirmed;
-        let is_young = |id: Tag| !old.is_some_and(|old| old.has_incarnation(key, id));
-        if let Some(old) = old {
-            state.hold(now_ms, due, |id, member| old.has_member(key, id, member));
+        let ConfirmedGarbage { passed_ms, side, .. } = *confirmed;
+        let is_young = |id: Tag| !side.is_some_and(|side| side.old.has_incarnation(key, id));
+        let are_young = |state: &Key| {
+            state.incarnations().iter().all(|it| it.is_past(now_ms) || is_young(it.id()))
+        };
+        if let Some(side) = side {
+            state.hold(now_ms, due, |id, member| side.old.has_member(key, id, member));
+            due = match side.settles_registers && are_young(state) {
+                true => due.on_side().with_registers(),
+                false => due.on_side(),
+            };
         }
         let postponed = self.record_reset(key, state, now_ms, |state| {
             state.reset_expired(now_ms, due, self.keyspace.gc_epoch(), passed_ms)
@@ -275,7 +294,7 @@ impl TombstoneCollector<'_> {
         let is_unused = is_whole
             && !state.has_member_tombstones()
             && state.has_unused_deadlines(now_ms)
-            && state.incarnations().iter().all(|it| it.is_past(now_ms) || is_young(it.id()));
+            && are_young(state);
         // No batch announces that a collection member has expired, so peers may still have been
         // writing to the key when they confirmed this GC epoch. The deadline stays until they have
         // confirmed one more batch.
@@ -285,7 +304,7 @@ impl TombstoneCollector<'_> {
         }
         let is_unfinished = has_offers
             || postponed != Postponed::Nothing
-            || old.is_none() && due.rest().is_none() && state.has_member_tombstones();
+            || side.is_none() && due.rest().is_none() && state.has_member_tombstones();
         let resets = postponed == Postponed::Reset || is_unused;
         (Collected { resets, waits, is_unfinished }, dropped)
     }

@@ -27,7 +27,9 @@ mod states;
 
 pub use backup_reader::{BackupReader, NoMoment};
 pub use change_replica_id::Converter;
-pub use collect::{CollectionStep, ConfirmedGarbage, ExpiredKey, TombstoneCollector};
+pub use collect::{
+    CollectionStep, ConfirmedBySide, ConfirmedGarbage, ExpiredKey, TombstoneCollector,
+};
 pub use contests::Contests;
 pub use drain::{DrainExtent, DrainTarget, Drained};
 pub use folding::{FoldScan, Foldable};

@@ -2,7 +2,8 @@
 //!
 //! A *name* is that of a key incarnation, or of a member in one. It is *old* if this node had any
 //! state of it during a scan, and *young* otherwise. Only 40 bits of its hash are kept, so a few
-//! young names count as old: one in 100,000 if there are ten million old ones.
+//! young names count as old: one in 100,000 if there are ten million old ones. Nodes store
+//! these hashes and send them to each other, so the hash function is a part of the formats.
 
 use super::CollectionId;
 use super::entry_cursor::EntryCursor;
@@ -18,15 +19,27 @@ const SORTED_PER_NAME: usize = 8;
 
 /// A set of names: for each value of a hash's highest byte, the sorted low halves.
 #[derive(Debug)]
-pub struct OldNames(Box<[Vec<u32>; 256]>);
+pub struct OldNames(Box<[Vec<u32>; OldNames::LISTS]>);
 
 impl Default for OldNames {
     fn default() -> OldNames {
-        OldNames(Box::new([const { Vec::new() }; 256]))
+        OldNames(Box::new([const { Vec::new() }; OldNames::LISTS]))
     }
 }
 
 impl OldNames {
+    /// The number of lists into which the names are divided.
+    pub const LISTS: usize = 256;
+
+    /// Puts together what [`OldNames::lists`] has returned; `None` if lists are missing.
+    pub fn from_lists(lists: Vec<Vec<u32>>) -> Option<OldNames> {
+        lists.into_boxed_slice().try_into().ok().map(OldNames)
+    }
+
+    pub fn lists(&self) -> &[Vec<u32>] {
+        &self.0[..]
+    }
+
     pub(super) fn has_incarnation(&self, key: KeyRef<'_>, id: Tag) -> bool {
         self.contains(hash_of(key, id))
     }
@@ -50,8 +63,10 @@ impl OldNames {
 }
 
 fn hash_of(key: KeyRef<'_>, id: Tag) -> u64 {
+    // The hash in `key` differs from process to process.
+    let name = xxh3_64(key.name);
     let writer = u64::from(id.replica.node) << 32 | u64::from(id.replica.epoch);
-    xxh3_64([key.db.into(), key.hash, id.stamp.0, writer].map(u64::to_le_bytes).as_flattened())
+    xxh3_64([key.db.into(), name, id.stamp.0, writer].map(u64::to_le_bytes).as_flattened())
 }
 
 /// A scan for [`OldNames`], between whose steps clients can write.
@@ -116,5 +131,22 @@ impl NameScan {
         let visitor = MemberVisitor::Picks(&note_name);
         keyspace.states().scan_collection(&id, MemberScan { cursor: &mut cursor, budget, visitor });
         self.collections.extend((cursor != MemberCursor::End).then_some((id, cursor)));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use headcount_base::{Replica, Stamp};
+
+    /// With another hash function, a node would take its stored names for young ones.
+    #[test]
+    fn the_stored_hashes_do_not_change() {
+        let id = Tag { stamp: Stamp(5), replica: Replica { node: 7, epoch: 2 } };
+        let incarnation = hash_of(KeyRef::new(3, b"online"), id);
+        assert_eq!(
+            [incarnation, xxh3_64_with_seed(b"ada", incarnation)],
+            [0x6de3_7f4f_941b_98df, 0x7993_a812_86c7_e547]
+        );
     }
 }

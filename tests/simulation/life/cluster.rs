@@ -399,6 +399,14 @@ impl SimulatedCluster {
         );
     }
 
+    /// Has a node begin to move all key slots to a group.
+    pub fn assign_all_slots(&mut self, node: usize, group: &str) {
+        let (now, slots) = (self.now(node), headcount_store::SlotSet::default().others());
+        self.machines[node].awake().expect("a running node").run(|engine, keyspace| {
+            engine.administration().assign_slots(keyspace, &slots, group, now).expect("no move")
+        });
+    }
+
     /// Starts a new machine, with another address, in place of one that is not running.
     pub fn start_empty(&mut self, node: usize) {
         self.machines[node] = Machine { id: self.random.next() as u32, ..Machine::default() };

@@ -274,6 +274,16 @@ pub const ABSENCES_AND_REMOVALS: Profile = Profile {
     ..ABSENCES
 };
 
+/// The same while the nodes of a side keep restarting and joining.
+pub const ABSENCES_AND_RESTARTS: Profile = Profile {
+    nodes: (3, 4),
+    trouble: Troubles { halt: 40, crash: 30, join: 8, ..ABSENCES.trouble },
+    troubles: (4, 8),
+    span_ms: (20_000, 32_000),
+    durable_permille: 900,
+    ..ABSENCES
+};
+
 /// The commands of [`TYPES`] during long absences.
 pub const ABSENCES_OF_TYPES: Profile = Profile { mix: TYPES.mix, commands: (40, 80), ..ABSENCES };
 

@@ -114,6 +114,9 @@ impl Administration<'_> {
         engine.detector.leave(now);
         engine.follow_detector(now);
         let last = engine.outbound.batch_log().last();
+        // The peers keep only those stored fences that this node's last report names.
+        let report = ControlMessage::VersionReport(Box::new(engine.version_report()));
+        engine.peers.send_to_all_after(last, &report.to_frame());
         engine.peers.send_to_all_after(last, &ControlMessage::Leaving.to_frame());
     }
 

@@ -45,6 +45,7 @@ impl Durability<'_> {
         let engine = self.engine;
         engine.identity.is_open() && !engine.is_announced()
             || engine.awaits_disk()
+            || engine.awaits_end_of_fence()
             || self.wants_files_aside()
             || engine.journal.as_ref().is_some_and(|it| it.awaited_drain > engine.stored_drain())
             || engine
@@ -94,7 +95,9 @@ impl Durability<'_> {
                 is_partial: engine.has_unfinished_fetch(),
                 nodes: uncompared.map(|(node, _)| *node).collect(),
             },
+            fences: engine.absence.stored.records().cloned().collect(),
             stale_since_ms: None,
+            old_names: Default::default(),
         }
     }
 

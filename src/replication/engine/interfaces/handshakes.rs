@@ -78,7 +78,10 @@ impl Handshakes<'_> {
         now: Now,
     ) -> Result<(), PeerRefusal> {
         self.engine.ticks.wake_soon();
-        if let Err(refusal) = self.check(&peer, now).and_then(|()| self.check_ready()) {
+        let checked = self.check(&peer, now).and_then(|()| self.check_ready());
+        let is_ready =
+            |()| self.engine.may_meet(peer.node).then_some(()).ok_or(PeerRefusal::NotReady);
+        if let Err(refusal) = checked.and_then(is_ready) {
             match &refusal {
                 PeerRefusal::Myself => self.engine.peers.remove_address(address),
                 _ => self.not_reached(address, now),
@@ -230,6 +233,10 @@ impl Handshakes<'_> {
         let known = engine.peers.get(node).map(|peer| (peer.replica(), peer.boot_id()));
         if known != Some((Some(greeting.replica()), *boot_id)) {
             engine.second_round = SecondRound::AfterFirstRounds;
+            // The side has to fetch what this node has got from the peer's last boot.
+            if engine.absence.side.as_ref().is_some_and(|side| !side.absent.contains(node)) {
+                engine.end_side();
+            }
         }
         engine.peers.greeted(greeting, now);
         engine.gate.note_contact();

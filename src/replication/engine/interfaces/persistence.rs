@@ -35,6 +35,7 @@ impl Persistence<'_> {
         engine.close_batch();
         let last = keyspace.last_stamp();
         engine.journal.as_mut()?.reserve(last, stamp_clock_ms(keyspace, now));
+        engine.log_old_names();
         let replica_state = engine.durability().replica_state();
         let (stable, swept_ms) = engine.collector.stable();
         let claims = Claims {

@@ -291,6 +291,10 @@ fn pinned() -> Vec<(Packet<'static>, &'static str)> {
     let answer = SyncedAnswer { call: 4, view: 5, are_moves_over: true, may: vector(9) };
     all.push((Packet::Synced(SyncedMessage::Question(4)), "f6f6f6f6f6 00 04"));
     all.push((Packet::Synced(SyncedMessage::Answer(answer)), "f6f6f6f6f6 01 04 05 01 01070209"));
+    let id = NamesId { fence: 4, slots: 5 };
+    let page = NamesPage { id, first: 6, lists: vec![vec![7, 300]] };
+    all.push((Packet::OldNames(NamesMessage::Question(id, 6)), "f3f3f3f3f3 00 04 05 06"));
+    all.push((Packet::OldNames(NamesMessage::Answer(page)), "f3f3f3f3f3 01 04 05 06 01 0207ac02"));
     all.extend(of_the_primary());
     all.extend(notices().map(|(it, hex)| (Packet::Notice(it), hex)));
     all.extend([slot_map()].map(|(it, hex)| (Packet::SlotMap(it), hex)));
