@@ -55,8 +55,7 @@ pub(crate) struct LogWriterLoop {
     next_log: Instant,
     /// Whether logging has to be suspended, which a running script has delayed.
     is_suspension_due: bool,
-    /// The number of the snapshot that a node without a log is going to set aside.
-    snapshot_for_aside: Option<u64>,
+    aside: set_aside::SettingAside,
     config: CachedConfig,
     /// Records of the last record group for which the writer had no room yet.
     unappended: VecDeque<JournalRecord>,
@@ -92,7 +91,7 @@ impl LogWriterLoop {
             next_save: now,
             next_log: now,
             is_suspension_due: false,
-            snapshot_for_aside: None,
+            aside: set_aside::SettingAside::default(),
             config: CachedConfig::default(),
             unappended: VecDeque::new(),
             record_groups: VecDeque::new(),

@@ -37,7 +37,8 @@ pub fn set_aside(directory: &Directory, now_s: u64) -> io::Result<PathBuf> {
         }
     }
     folder.sync_directory()?;
-    let finished = directory.path().join(format!("{PREFIX}{now_s}"));
+    let mut paths = (now_s..).map(|at_s| directory.path().join(format!("{PREFIX}{at_s}")));
+    let finished = paths.find(|path| !path.exists()).ok_or(io::ErrorKind::AlreadyExists)?;
     fs::rename(&unfinished, &finished)?;
     directory.sync_directory()?;
     Ok(finished)

@@ -7,6 +7,7 @@ use crate::overview::await_overview;
 use crate::proxy::Way;
 use crate::support::eventually;
 use headcount_testkit::random::Random;
+use rustix::process::Signal;
 
 fn number(cluster: &Cluster, node: usize, field: &str) -> u64 {
     cluster.server(node).info(field).and_then(|it| it.parse().ok()).expect("a number")
@@ -43,6 +44,79 @@ fn new_sessions_leave_nothing_for_a_node_that_is_cut_off() {
     let back: (u64, Option<u64>) = ask(&mut cluster.connect(2), "MGET rounds old");
     assert_eq!(back, (11, None));
     eventually("the garbage is gone", || number(&cluster, 0, "garbage_bytes") == 0);
+}
+
+/// Has the first node replace 100 sessions by those of the next day.
+fn replace_sessions(cluster: &Cluster, day: u64) {
+    let mut client = cluster.connect(0);
+    for at in 0..100 {
+        let commands = [format!("SET s{}:{at} 1", day + 1), format!("DEL s{day}:{at}")];
+        tell(&mut client, &commands.each_ref().map(String::as_str));
+    }
+    tell(&mut client, &["WAIT 1 0"]);
+}
+
+/// Restarts the two nodes that remain of three, and checks that they keep no more for the third.
+fn restarts_add_no_garbage(disk: &[&str], restart: impl Fn(&mut Cluster)) {
+    let mut cluster = Cluster::with(3, &[&["--cluster-garbage-budget", "1kb"], disk].concat());
+    let await_fence = |cluster: &Cluster, most| {
+        eventually("only the sessions from before the fence wait", || {
+            // A node without a log confirms only what is in a snapshot.
+            for node in (0..2).filter(|_| disk.contains(&"3600 1")) {
+                _ = try_ask::<()>(&mut cluster.connect(node), "SAVE");
+            }
+            (0..2).all(|node| {
+                number(cluster, node, "garbage_bounded") == 1
+                    && number(cluster, node, "tombstones_waiting") <= most
+            })
+        });
+    };
+    replace_sessions(&cluster, 0);
+    tell(&mut cluster.connect(0), &["WAIT 2 0"]);
+    cluster.kill(2);
+    replace_sessions(&cluster, 1);
+    await_fence(&cluster, 100);
+    replace_sessions(&cluster, 2);
+    replace_sessions(&cluster, 3);
+    restart(&mut cluster);
+    await_fence(&cluster, 200);
+    replace_sessions(&cluster, 4);
+    await_fence(&cluster, 200);
+    assert_eq!(ask::<u64>(&mut cluster.connect(1), "DBSIZE"), 100);
+}
+
+fn await_service(cluster: &Cluster, node: usize) {
+    eventually("the node serves", || try_ask::<u64>(&mut cluster.connect(node), "DBSIZE").is_ok());
+}
+
+fn restart_both(cluster: &mut Cluster) {
+    (0..2).for_each(|node| cluster.server(node).send_signal(Signal::TERM));
+    (0..2).for_each(|node| cluster.start_again(node));
+    (0..2).for_each(|node| await_service(cluster, node));
+}
+
+#[test]
+fn a_fence_outlives_a_snapshot_and_a_stop_of_all_nodes() {
+    restarts_add_no_garbage(&["--appendonly", "yes"], |cluster| {
+        (0..2).for_each(|node| tell(&mut cluster.connect(node), &["SAVE"]));
+        restart_both(cluster);
+    });
+}
+
+#[test]
+fn a_fence_outlives_a_stop_of_nodes_without_a_log() {
+    restarts_add_no_garbage(&["--appendonly", "no", "--save", "3600 1"], restart_both);
+}
+
+#[test]
+fn nodes_without_a_disk_hand_a_fence_to_each_other() {
+    restarts_add_no_garbage(&["--appendonly", "no", "--save", ""], |cluster| {
+        for node in [1, 0] {
+            cluster.restart_unconnected(node);
+            await_service(cluster, node);
+            eventually("the fence is back", || number(cluster, node, "garbage_bounded") == 1);
+        }
+    });
 }
 
 #[test]

@@ -1,10 +1,11 @@
 //! A removed node, or one on an old copy of its disk, merges nothing, and keeps its files.
 
 use std::path::PathBuf;
-use std::process::Command;
+use std::process::{Command, Stdio};
 
 use tempfile::TempDir;
 
+use crate::backups::try_run;
 use crate::clients::{ask, members, tell, try_ask};
 use crate::groups;
 use crate::nodes::Cluster;
@@ -94,6 +95,27 @@ fn a_removed_node_joins_empty_and_its_files_can_be_read() {
     }
 }
 
+#[test]
+fn a_node_that_cannot_set_its_files_aside_waits_until_it_can() {
+    let (mut cluster, folders) = (Cluster::planned(&SOON), folders::<2>());
+    run_all(&mut cluster, &folders);
+    tell(&mut cluster.connect(1), &["INCRBY views 10", "WAIT 1 0"]);
+    let obstacle = folders[1].path().join("setting-aside.tmp");
+    std::fs::write(&obstacle, "").expect("a file");
+    cluster.between(&[0], &[1], Way::Reset);
+    tell(&mut cluster.connect(0), &["CLUSTER FORGET 2"]);
+    cluster.heal();
+    let log = || std::fs::read_to_string(folders[1].path().join("log")).expect("a log");
+    let failures = || log().matches("Cannot set").count();
+    eventually("the failure is logged", || failures() > 0);
+    std::thread::sleep(std::time::Duration::from_secs(3));
+    assert_eq!(failures(), 1);
+    assert_eq!(cluster.server(1).info("loading").as_deref(), Some("1"));
+    std::fs::remove_file(obstacle).expect("the file is deleted");
+    await_on_all(&cluster, "MGET views", &[Some(10)]);
+    assert_eq!(folders_aside(&folders[1]).len(), 1);
+}
+
 /// No running node has met the node since its copy was made.
 #[test]
 fn an_old_disk_brings_nothing_back_after_a_stop_of_all_nodes() {
@@ -143,7 +165,7 @@ fn all_nodes_start_from_snapshots_of_their_volumes() {
 
 #[test]
 fn a_removed_group_keeps_the_only_copy_of_its_keys() {
-    let cluster = groups::start(&["main", "b", "b"]);
+    let mut cluster = groups::start(&["main", "b", "b"]);
     tell(&mut cluster.connect(0), &["INCRBY moved 5"]);
     groups::give(&cluster, (0, 16_383), 1);
     eventually("the old group has dropped its keys", || groups::keys(&cluster, 0) == 0);
@@ -154,6 +176,24 @@ fn a_removed_group_keeps_the_only_copy_of_its_keys() {
         await_problem(&cluster, node, "forgotten", "only copy");
         assert_eq!(ask::<i64>(&mut cluster.connect(node), "GET moved"), 5);
     }
+
+    // The manual's advice for such a node brings its keys to the cluster.
+    let folder = TempDir::new().expect("a folder");
+    let path = folder.path().join("counts.hcb");
+    let file = std::fs::File::create(&path).expect("a file");
+    assert!(try_run(cluster.server(1), &["dump"], Stdio::null(), file.into()).status.success());
+    [1, 2].into_iter().for_each(|node| cluster.kill(node));
+    cluster.run_with(
+        3,
+        &["--cluster-group", "b", "--cluster-peer", &cluster.network.address(0).to_string()],
+    );
+    eventually("the group answers", || {
+        try_ask::<i64>(&mut cluster.connect(0), "INCRBY moved 0").is_ok()
+    });
+    let words = ["restore", path.to_str().expect("UTF-8"), "--lost"];
+    let output = try_run(cluster.server(0), &words, Stdio::null(), Stdio::piped());
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    await_on_all(&cluster, "MGET moved", &[Some(5)]);
 }
 
 #[test]

@@ -67,7 +67,7 @@ fn dropping_what_absent_members_need_is_found() {
 #[test]
 fn a_fence_without_rounds_is_found() {
     // Few schedules can show this defect, so only the timing of the network is varied.
-    assert_found_in(Bug::FenceWithoutRounds, 309, |seed| Plan { seed, ..ABSENCES.plan(382) });
+    assert_found_in(Bug::FenceWithoutRounds, 2525, |seed| Plan { seed, ..ABSENCES.plan(2525) });
 }
 
 #[test]

@@ -44,7 +44,7 @@ impl Provenance {
         provenance
     }
 
-    /// Whether this is the default, which stands for a provenance that a record does not have.
+    /// Whether this is the default, which a record without a provenance has.
     pub(crate) fn is_unknown(&self) -> bool {
         self.origins.is_empty()
     }

@@ -161,7 +161,7 @@ impl ReplicaState {
     fn finish(&self, kind: u8, mut payload: Vec<u8>, has_provenance: bool) -> JournalRecord {
         let restored_ms = self.restored_ms.unwrap_or(UnixMs::ZERO).get().to_le_bytes();
         let first = (self.common_version.to_stored(), &self.unfetched, &self.departures);
-        // Each 0 stands for a field that only earlier releases have used.
+        // Each 0 fills a field that only earlier releases have used.
         let rest = (first, restored_ms, 0u8, &self.voters, 0u8, &self.departures.displaced_minutes);
         payload.extend(postcard::to_stdvec(&(rest, &self.fences)).unwrap_or_default());
         if has_provenance {

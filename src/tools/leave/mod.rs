@@ -1,7 +1,7 @@
 //! `headcount leave`: takes a running node out of its cluster.
 //!
 //! The node itself judges whether it may leave, and hands over its data, its role and its vote for
-//! the primary (CLUSTER LEAVE). This module passes on its vote on linearizable keys, shuts it down,
+//! the primary (CLUSTER LEAVE). This module hands over its vote on linearizable keys, shuts it down,
 //! and asks the other nodes whether it is gone. `headcount scale` leaves the shutdown to the
 //! orchestrator.
 
@@ -18,7 +18,7 @@ use thiserror::Error;
 use vote::VoteTransfer;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// How long a node may take to shut down, and the others to hear of it.
+/// How long a node may take to shut down, and the others to notice that.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Why the node has not left. The text is shown to the user.
