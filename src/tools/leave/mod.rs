@@ -1,8 +1,8 @@
 //! `headcount leave`: takes a running node out of its cluster.
 //!
 //! The node itself judges whether it may leave, and hands over its data, its role and its vote for
-//! the primary (CLUSTER LEAVE). This module hands over its vote on linearizable keys, shuts it down,
-//! and asks the other nodes whether it is gone. `headcount scale` leaves the shutdown to the
+//! the primary (CLUSTER LEAVE). This module hands over its vote on linearizable keys, shuts it
+//! down, and asks the other nodes whether it is gone. `headcount scale` leaves the shutdown to the
 //! orchestrator.
 
 mod vote;
