@@ -137,6 +137,11 @@ impl Ticks {
         self.woke_ms
     }
 
+    /// When the last tick began.
+    pub(crate) fn last_ms(&self) -> MonoMs {
+        self.last_ms
+    }
+
     /// Whether a heartbeat is due, by itself or with housekeeping.
     pub(crate) fn is_heartbeat_due(&self, interval_ms: u64, now: Now) -> bool {
         now.mono_ms >= next_aligned_ms(interval_ms, self.heartbeat).min(self.housekeeping_ms)

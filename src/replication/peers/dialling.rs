@@ -55,8 +55,8 @@ impl PeerTable {
     }
 
     /// Ends the pause before the next dial of a node.
-    pub(crate) fn dial_now(&mut self, node: NodeId, now: Now) {
-        self.dials.retry_now(node, now.mono_ms);
+    pub(crate) fn dial_now(&mut self, node: NodeId, now_ms: MonoMs) {
+        self.dials.retry_now(node, now_ms);
     }
 
     /// Returns the addresses to dial now. Each is returned again, with backoff, until a connection

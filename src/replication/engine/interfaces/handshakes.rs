@@ -189,7 +189,7 @@ impl Handshakes<'_> {
         engine.peers.closed(connection, now, &mut engine.rng);
         // The dial shows whether a primary was killed.
         if let Some(node) = steady.filter(|_| engine.roles.wants_primary()) {
-            engine.peers.dial_now(node, now);
+            engine.peers.dial_now(node, now.mono_ms);
         }
         engine.ticks.wake_soon();
     }

@@ -106,8 +106,15 @@ impl Persistence<'_> {
         let engine = &mut *self.engine;
         let is_alone = engine.settings().is_alone();
         let Some(journal) = &mut engine.journal else { return };
+        let fenced_off: Vec<_> = journal.fenced_off().collect();
         if let Some(holds) = journal.note_durable(record_group, is_alone, &engine.progress) {
             engine.versions.persisted(holds);
+        }
+        // These nodes were refused until the end of their fence was durable.
+        for node in
+            fenced_off.into_iter().filter(|it| journal.fenced_off().all(|still| still != *it))
+        {
+            engine.peers.dial_now(node, engine.ticks.last_ms());
         }
         engine.report_versions();
         engine.ticks.wake_soon();
