@@ -74,6 +74,14 @@ impl Run {
         self.cluster.status(node).peers.iter().all(|peer| peer.is_reached())
     }
 
+    /// Whether the other node of the side has yet to merge a write of `node`, because only `node`
+    /// reaches the absent one. A batch then waits for the commands of that node which it follows.
+    fn may_be_held_back(&self, node: usize) -> bool {
+        let lacks_writes =
+            self.cluster.status(node).peers.iter().any(|it| it.unconfirmed_deltas > 0);
+        lacks_writes && self.reaches_all(node) && !self.reaches_all(1 - node)
+    }
+
     fn absence(&mut self) -> Result<(), String> {
         let (begin, end) =
             self.random.pick(&[(Fault::Cut, Fault::Heal), (Fault::Kill, Fault::Start)]);
@@ -116,6 +124,9 @@ impl Run {
             let node = if is_apart { ABSENT } else { self.random.index(ABSENT) };
             self.compare(node, &request)?;
             self.wait(GAP_MS);
+            while !is_apart && self.may_be_held_back(node) {
+                self.wait(GAP_MS);
+            }
         }
         self.has_fenced |= self.cluster.status(0).garbage.is_bounded;
         Ok(())
