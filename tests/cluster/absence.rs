@@ -62,13 +62,11 @@ fn restarts_add_no_garbage(disk: &[&str], restart: impl Fn(&mut Cluster)) {
     let await_fence = |cluster: &Cluster, most| {
         eventually("only the sessions from before the fence wait", || {
             // A node without a log confirms only what is in a snapshot.
-            for node in (0..2).filter(|_| disk.contains(&"3600 1")) {
+            let has_fence = (0..2).all(|node| number(cluster, node, "garbage_bounded") == 1);
+            for node in (0..2).filter(|_| has_fence && disk.contains(&"3600 1")) {
                 _ = try_ask::<()>(&mut cluster.connect(node), "SAVE");
             }
-            (0..2).all(|node| {
-                number(cluster, node, "garbage_bounded") == 1
-                    && number(cluster, node, "tombstones_waiting") <= most
-            })
+            has_fence && (0..2).all(|node| number(cluster, node, "tombstones_waiting") <= most)
         });
     };
     replace_sessions(&cluster, 0);
@@ -111,11 +109,12 @@ fn a_fence_outlives_a_stop_of_nodes_without_a_log() {
 #[test]
 fn nodes_without_a_disk_hand_a_fence_to_each_other() {
     restarts_add_no_garbage(&["--appendonly", "no", "--save", ""], |cluster| {
-        for node in [1, 0] {
+        for node in [1, 0, 1, 1] {
             cluster.restart_unconnected(node);
             await_service(cluster, node);
             eventually("the fence is back", || number(cluster, node, "garbage_bounded") == 1);
         }
+        assert!(!cluster.log(1).contains("come and gone"), "a node that has left is kept out");
     });
 }
 

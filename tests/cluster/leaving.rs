@@ -69,11 +69,25 @@ fn the_last_node_of_a_group_leaves_only_without_slots() {
 }
 
 #[test]
-fn a_node_that_keeps_only_snapshots_leaves_without_one_of_its_peer() {
+fn a_node_leaves_only_when_a_peer_without_a_log_has_saved_its_writes() {
     let mut cluster = Cluster::with(2, &["--appendonly", "no", "--save", "3600 1"]);
     tell(&mut cluster.connect(0), &["INCRBY views 7"]);
     assert_eq!(leave(&mut cluster, 0), Ok(()));
+    cluster.server(1).send_signal(Signal::KILL);
+    cluster.start_again(1);
     assert_eq!(ask::<i64>(&mut cluster.connect(1), "INCR views"), 8);
+}
+
+#[test]
+fn a_node_that_is_leaving_gets_no_vote() {
+    let mut nodes = Voters::start(1, &[]);
+    nodes.run(1);
+    nodes.cluster.wait_for_links();
+    eventually("the node may leave", || {
+        try_ask::<()>(&mut nodes.cluster.connect(1), "CLUSTER LEAVE").is_ok()
+    });
+    let add = format!("CLUSTER VOTER ADD {}", nodes.cluster.network.address(1));
+    assert!(refusal(&nodes.cluster, 0, &add).contains("is leaving"));
 }
 
 #[test]

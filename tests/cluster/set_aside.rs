@@ -163,6 +163,61 @@ fn all_nodes_start_from_snapshots_of_their_volumes() {
     await_collection(&cluster, &[0, 1, 2]);
 }
 
+/// The node meets its own group first, and fetches all that the other group has confirmed.
+#[test]
+fn an_old_disk_brings_back_no_key_of_a_slot_that_has_moved() {
+    let (mut cluster, mut folders) = (Cluster::planned(&SOON), folders::<3>());
+    run_all(&mut cluster, &folders[..2]);
+    run(&mut cluster, 2, &folders[2], &["--cluster-group", "b"]);
+    cluster.wait_for_links();
+    tell(&mut cluster.connect(1), &["INCRBY {b}gone 5", "INCRBY {b}reset 5", "WAITAOF 1 1 0"]);
+    let copy = copy_of(&folders[1]);
+    groups::give(&cluster, (0, 8_191), 2);
+    eventually("the old group has dropped its keys", || groups::keys(&cluster, 0) == 0);
+    tell(&mut cluster.connect(2), &["DEL {b}gone {b}reset", "INCR {b}reset"]);
+    await_collection(&cluster, &[2]);
+    cluster.stop(1);
+    folders[1] = copy;
+    cluster.between(&[1], &[2], Way::Reset);
+    run(&mut cluster, 1, &folders[1], &[]);
+    tell(&mut cluster.connect(0), &["INCR {a}views"]);
+    await_on_all(&cluster, "MGET {a}views", &[Some(1)]);
+    cluster.heal().wait_for_links();
+    eventually("the old copy has dropped its keys", || groups::keys(&cluster, 1) == 1);
+    await_on_all(&cluster, "MGET {b}gone {b}reset", &[None, Some(1)]);
+}
+
+/// The absent member does not know that the node has left, nor what was deleted since.
+#[test]
+fn a_node_that_has_left_brings_nothing_back_through_an_absent_member() {
+    let (mut cluster, folders) = (Cluster::planned(&SOON), folders::<3>());
+    run_all(&mut cluster, &folders);
+    tell(&mut cluster.connect(0), &["INCR views", "WAITAOF 1 2 0"]);
+    cluster.stop(1);
+    tell(&mut cluster.connect(2), &["SET session 1"]);
+    eventually("the node may leave", || {
+        try_ask::<()>(&mut cluster.connect(2), "CLUSTER LEAVE").is_ok()
+    });
+    cluster.stop(2);
+    cluster.stop(0);
+    [1, 2].into_iter().for_each(|node| run(&mut cluster, node, &folders[node], &[]));
+    eventually("the files are set aside", || folders_aside(&folders[2]).len() == 1);
+    await_on_all(&cluster, "MGET views session", &[Some(1), None]);
+}
+
+#[test]
+fn a_removed_node_does_not_wait_for_a_new_one_that_lacks_its_keys() {
+    let mut cluster = groups::start(&["main", "main", "b"]);
+    tell(&mut cluster.connect(0), &["INCRBY views 5", "WAIT 1 0"]);
+    cluster.between(&[1], &[0, 2, 3], Way::Reset);
+    cluster.kill(0);
+    tell(&mut cluster.connect(2), &["CLUSTER FORGET 1", "CLUSTER FORGET 2"]);
+    cluster.run_with(3, &["--cluster-peer", &cluster.network.address(2).to_string()]);
+    eventually("the new node has joined", || cluster.peers(2).len() == 1);
+    cluster.heal();
+    await_problem(&cluster, 1, "forgotten", "only copy");
+}
+
 #[test]
 fn a_removed_group_keeps_the_only_copy_of_its_keys() {
     let mut cluster = groups::start(&["main", "b", "b"]);

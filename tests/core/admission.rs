@@ -206,3 +206,12 @@ fn a_node_refuses_clients_until_cluster_reset_has_emptied_it() {
     mesh.run(3_500..5_000);
     assert_eq!(mesh.nodes[2].value(b"kept", 5_000), "1");
 }
+
+#[test]
+fn nodes_that_have_each_removed_the_next_do_not_all_give_up() {
+    let mut mesh = three();
+    (0..3).for_each(|node| mesh.cut_off(node, 3_000));
+    [(0, 2), (1, 3), (2, 1)].into_iter().for_each(|(on, node)| forget(&mut mesh, on, node));
+    run_dialling(&mut mesh, 3_000..20_000);
+    assert_eq!(values(&mesh, b"kept", 20_000), ["1"; 3]);
+}

@@ -24,11 +24,17 @@ pub(crate) const VOTER: Command = Command {
 };
 
 const NO_PREFIX: CommandError = CommandError::fixed(KnownError::NoLinearizableKeys.text());
+const LEAVING: CommandError = CommandError::fixed("ERR that node is leaving the cluster");
 const ENDED: CommandError = CommandError::fixed("ERR linearizable keys are not served any more");
 
 fn voter(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
-    cluster(call)?;
+    let cluster = cluster(call)?;
     let change = change(call.args)?;
+    if let Some(MembershipChange::Add(address)) = &change
+        && cluster.engine.lock().administration().is_leaving_at(&String::from_utf8_lossy(address))
+    {
+        return Err(LEAVING);
+    }
     let consensus = call.node.consensus.as_deref().ok_or(NO_PREFIX)?;
     match change {
         None => list(call, consensus),

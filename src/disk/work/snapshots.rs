@@ -139,10 +139,10 @@ impl LogWriterLoop {
                 .engine
                 .lock()
                 .persistence()
-                .garbage_needs_snapshot(&self.node.keyspace, last.bytes / 4)
+                .needs_snapshot(&self.node.keyspace, last.bytes / 4)
             && self.disk.snapshots.request().is_some()
         {
-            tracing::info!("Deleted and expired data waits for a snapshot. Saving...");
+            tracing::info!("Deleted data or another node waits for a snapshot. Saving...");
         }
     }
 

@@ -1,5 +1,6 @@
 //! Bounds the garbage that waits for absent members (R9). docs/design/absence.md has the argument.
 
+use crate::members::MembershipView;
 use crate::wire::FenceReport;
 use headcount_base::NodeId;
 
@@ -40,8 +41,8 @@ impl Absence {
     }
 
     /// What this node's version report says of earlier fences.
-    pub(crate) fn fence_report(&self) -> Option<Box<FenceReport>> {
-        let report = self.stored.report(self.side.as_ref().map(|side| &side.absent[..]));
+    pub(crate) fn fence_report(&self, view: &MembershipView) -> Option<Box<FenceReport>> {
+        let report = self.stored.report(view.others().map(|entry| entry.node));
         (report != FenceReport::default()).then(|| Box::new(report))
     }
 }

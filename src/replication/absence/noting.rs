@@ -41,7 +41,7 @@ pub(super) fn continued_fence<'r>(
         let report = report?;
         match report.stored.iter().find(|record| record.absent == absent) {
             Some(record) if *common.get_or_insert(record.id.fence) == record.id.fence => {}
-            None if report.is_newcomer => {}
+            None if report.is_newcomer(absent) => {}
             _ => return None,
         }
     }
@@ -113,16 +113,17 @@ mod tests {
         let absent = [NodeId::new(9)];
         let stored = |fence, node| {
             let (id, absent) = (NamesId { fence, slots: fence }, vec![NodeId::new(node)]);
-            Some(FenceReport { stored: vec![FenceRecord { id, absent }], is_newcomer: false })
+            Some(FenceReport { stored: vec![FenceRecord { id, absent }], never_met: Vec::new() })
         };
-        let new = |is_newcomer| Some(FenceReport { stored: Vec::new(), is_newcomer });
+        let new =
+            |node| Some(FenceReport { stored: Vec::new(), never_met: vec![NodeId::new(node)] });
         let cases = [
             ([stored(1, 9), stored(1, 9)], Some(1)),
-            ([new(true), stored(1, 9)], Some(1)),
-            ([new(true), new(true)], None),
+            ([new(9), stored(1, 9)], Some(1)),
+            ([new(9), new(9)], None),
             ([stored(1, 9), stored(2, 9)], None),
             ([stored(1, 9), stored(1, 8)], None),
-            ([stored(1, 9), new(false)], None),
+            ([stored(1, 9), new(8)], None),
             ([stored(1, 9), None], None),
         ];
         for (reports, fence) in cases {

@@ -147,7 +147,7 @@ impl Side {
     fn begin_noting(&self, fence: u64, facts: FenceFacts<'_>) -> Noting {
         let FenceFacts { reports, stored, slots } = facts;
         let (own, of) =
-            (stored.report(Some(&self.absent)), |it| reports.of(it)?.fences.0.as_deref());
+            (stored.report(self.absent.iter().copied()), |it| reports.of(it)?.fences.0.as_deref());
         let all = self.others(reports).map(of).chain([Some(&own)]);
         let lacked = slots.map(SlotSet::others).unwrap_or_default();
         let lacked: Vec<u8> = lacked.iter().flat_map(u16::to_le_bytes).collect();

@@ -68,14 +68,11 @@ impl StoredFences {
         self.records().any(|record| record.absent.contains(&node))
     }
 
-    /// What this node tells its peers, while its side lacks the `absent` members.
-    pub(crate) fn report(&self, absent: Option<&[NodeId]>) -> FenceReport {
-        let known = absent.zip(self.met.as_ref());
-        FenceReport {
-            stored: self.records().cloned().collect(),
-            is_newcomer: known
-                .is_some_and(|(absent, met)| !absent.iter().any(|it| met.contains(it))),
-        }
+    /// What this node tells its peers. `others` are the other members.
+    pub(crate) fn report(&self, others: impl Iterator<Item = NodeId>) -> FenceReport {
+        let is_unmet = |node: &NodeId| self.met.as_ref().is_some_and(|met| !met.contains(node));
+        let never_met = others.filter(is_unmet).collect();
+        FenceReport { stored: self.records().cloned().collect(), never_met }
     }
 
     /// Adds the fence that has just been built, in place of an earlier one of the same side.
@@ -92,14 +89,15 @@ impl StoredFences {
         self.met.iter_mut().for_each(|met| _ = met.insert(node));
     }
 
-    /// Records that an incarnation of a node is no member any more. It has had the fences of `last`
+    /// Records that an incarnation of a node is no member any more. Its `last` report has been true
     /// until its end.
-    pub(crate) fn note_removed(&mut self, node: NodeId, last: &[FenceRecord]) {
+    pub(crate) fn note_removed(&mut self, node: NodeId, last: &FenceReport) {
         self.fences.retain_mut(|StoredFence { record, .. }| {
             let was_absent = record.absent.contains(&node);
             record.absent.retain(|it| *it != node);
+            let has_kept = last.stored.iter().any(|it| it.id.fence == record.id.fence);
             !record.absent.is_empty()
-                && (was_absent || last.iter().any(|it| it.id.fence == record.id.fence))
+                && (was_absent || has_kept || last.is_newcomer(&record.absent))
         });
         self.met.take_if(|met| met.contains(&node));
     }

@@ -132,6 +132,11 @@ impl Visits {
         false
     }
 
+    /// Discards the visits of a member that has left by itself. No garbage waits for it.
+    pub(crate) fn note_left(&mut self, node: NodeId) {
+        self.visitors.remove(&node);
+    }
+
     /// When the current visit of a member began (monotonic ms).
     pub(crate) fn began_ms(&self, node: NodeId) -> Option<MonoMs> {
         Some(self.visitors.get(&node)?.visit.as_ref()?.began_ms)

@@ -1,9 +1,11 @@
 //! What a node does when a member has given a verdict on its data.
 
-use super::Admission;
+use super::{Admission, STANDOFF_MS};
+use crate::caller::Now;
 use crate::status::Standoff;
 use crate::versions::VersionReports;
 use crate::wire::{Objection, Verdict, ViewEntry};
+use headcount_base::NodeId;
 
 /// What a node does about a verdict.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,10 +30,11 @@ pub(crate) enum OwnData {
 impl Admission {
     /// Decides what this node does about a verdict on it.
     pub(crate) fn decide(
-        &self,
+        &mut self,
         own: VersionReports<'_>,
         data: OwnData,
         verdict: &Verdict,
+        now: Now,
     ) -> Decision {
         let Verdict { judge, objection, judge_lacks, lineage, .. } = verdict;
         let is_old = *objection == Some(Objection::Removed) || self.lacks(own, *judge, lineage);
@@ -49,10 +52,20 @@ impl Admission {
         if is_of_group && *judge_lacks || verdict.members.iter().any(is_refused_here) {
             return Decision::StayOut(Standoff::Apart(*judge));
         }
-        if data == OwnData::NoKeys || is_of_group && self.provenance.is_kept_by(lineage) {
+        if data == OwnData::NoKeys {
             return Decision::GiveUp;
         }
-        let others = group.iter().copied().filter(|node| *node != own.view.me());
+        if is_of_group && self.provenance.is_kept_by(lineage) {
+            // In a ring of nodes that have each removed the next one, all would give up at once.
+            let refused = self.refused.filter(|(_, at_ms)| now.mono_ms.since(*at_ms) < STANDOFF_MS);
+            let apart = |(node, _)| Decision::StayOut(Standoff::Apart(node));
+            return refused.map_or(Decision::GiveUp, apart);
+        }
+        self.judges_without_keys.retain(|node| group.contains(node));
+        self.judges_without_keys.extend(is_of_group.then_some(*judge));
+        let may_have_keys =
+            |node: &NodeId| *node != own.view.me() && !self.judges_without_keys.contains(node);
+        let others = group.iter().copied().filter(may_have_keys);
         Decision::StayOut(match others.collect::<Vec<_>>() {
             others if is_of_group || others.is_empty() => Standoff::OnlyCopy,
             others => Standoff::Awaits(others),

@@ -14,9 +14,9 @@ use super::caller::Now;
 use super::peers::PeerState;
 use super::status::Standoff;
 use super::versions::VersionReports;
-use super::wire::{Greeting, Lineage, Objection, PeerRefusal, Verdict, ViewEntry};
+use super::wire::{Greeting, Lineage, Objection, PeerRefusal, Verdict, VersionVector, ViewEntry};
 use headcount_base::{MonoMs, NodeId, UnixMs, is_planted};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A standoff has ended if no verdict has repeated it for this long, which is several dials.
 const STANDOFF_MS: u64 = 10_000;
@@ -33,6 +33,14 @@ pub(crate) struct Admission {
     pub(crate) gave_up_ms: Option<UnixMs>,
     /// Whether this boot was admitted although it lacked what another group has collected.
     pub(crate) lacks_in_other_groups: bool,
+    /// What this node held at its start.
+    pub(crate) loaded: VersionVector,
+    /// The groups of which this boot has met a node.
+    met_groups: BTreeSet<String>,
+    /// The judges of this node's group that do not have its keys.
+    judges_without_keys: BTreeSet<NodeId>,
+    /// The last removed node that this one has refused, and when. It may give up its data for that.
+    refused: Option<(NodeId, MonoMs)>,
 }
 
 impl Admission {
@@ -43,6 +51,10 @@ impl Admission {
             standoff: None,
             gave_up_ms: None,
             lacks_in_other_groups: false,
+            loaded: VersionVector::new(),
+            met_groups: BTreeSet::new(),
+            judges_without_keys: BTreeSet::new(),
+            refused: None,
         }
     }
 
@@ -91,7 +103,7 @@ impl Admission {
     }
 
     /// Whether this node lacks deletions that the node `of` has collected, and must therefore not
-    /// exchange data with it.
+    /// exchange data with it. A node that has left may lack any.
     ///
     /// Only the node's own group can replace its data. So what another group has collected keeps
     /// the node out only until all of its own group have admitted it.
@@ -99,9 +111,28 @@ impl Admission {
         let (me, group) = (own.view.me(), lineage.members_of(&own.identity.settings().group));
         let has_admitted =
             |node: &NodeId| *node == me || own.peers.get(node).is_some_and(PeerState::is_up);
-        (group.contains(&of) || !group.iter().all(has_admitted))
-            && self.provenance.lacks(me, own.versions, &lineage.confirmed)
-            && !is_planted!(OldStateMerges)
+        let lacks = (group.contains(&of) || !group.iter().all(has_admitted))
+            && self.provenance.lacks(me, own.versions, &lineage.confirmed);
+        (lacks || self.provenance.has_left) && !is_planted!(OldStateMerges)
+    }
+
+    /// Records whether this node has started with data that lacks what the group of a peer has
+    /// collected. Its own group may have filled the gaps in its vectors since, without deleting
+    /// anything in slots that have moved away.
+    pub(crate) fn note_group_of(&mut self, own: VersionReports<'_>, peer: &Greeting) {
+        let Some(Lineage { groups, confirmed, .. }) = &peer.lineage else { return };
+        let group = groups.iter().find(|(_, members)| members.contains(&peer.node));
+        // Until its first contact with this boot, a group has no confirmation from it.
+        let is_first = group.is_some_and(|(name, _)| self.met_groups.insert(name.clone()));
+        self.lacks_in_other_groups |= self.provenance.lacks(own.view.me(), own.versions, confirmed)
+            || is_first && self.provenance.has_lacked(own.view.me(), &self.loaded, confirmed);
+    }
+
+    /// Records that this node has sent a verdict to the node `to`.
+    pub(crate) fn note_judged(&mut self, to: NodeId, verdict: &Verdict, now: Now) {
+        if verdict.objection == Some(Objection::Removed) {
+            self.refused = Some((to, now.mono_ms));
+        }
     }
 
     /// Keeps a verdict on this node for the next tick.

@@ -24,6 +24,8 @@ pub(crate) struct Provenance {
     /// The oldest origins of which it has all data.
     origins: Vec<u64>,
     pub(crate) confirmed: Confirmed,
+    /// Whether the node has left its cluster with this data. Absent members do not know that.
+    pub(crate) has_left: bool,
 }
 
 impl Provenance {
@@ -83,6 +85,11 @@ impl Provenance {
     /// Whether this node, `me`, may have data that was deleted in the `confirmed` batches.
     pub(crate) fn lacks(&self, me: NodeId, versions: &Versions, confirmed: &Confirmed) -> bool {
         confirmed.is_lacked_by((me, self.emptied), versions.holds(), versions.may())
+    }
+
+    /// Whether this node, `me`, has confirmed batches that were not among those that it `held`.
+    pub(super) fn has_lacked(&self, me: NodeId, held: &VersionVector, theirs: &Confirmed) -> bool {
+        theirs.is_beyond((me, self.emptied), held)
     }
 
     /// Takes over what a node of this group has collected before this one, `me`, was a member, so
@@ -149,6 +156,11 @@ impl Confirmation {
 }
 
 impl Confirmed {
+    /// Whether a node has confirmed more than it `holds`.
+    fn is_beyond(&self, node: (NodeId, u64), holds: &VersionVector) -> bool {
+        [&self.by_all, &self.by_side].iter().any(|it| it.names(node) && !covers(holds, &it.upto))
+    }
+
     /// Whether a node may have data that was deleted and collected in these batches. The node has
     /// kept its data since the given incarnation, and has these version vectors.
     pub(crate) fn is_lacked_by(
@@ -157,8 +169,8 @@ impl Confirmed {
         holds: &VersionVector,
         may: &VersionVector,
     ) -> bool {
-        let Confirmed { by_all, by_side } = self;
-        if [by_all, by_side].iter().any(|it| it.names(node) && !covers(holds, &it.upto)) {
+        let by_all = &self.by_all;
+        if self.is_beyond(node, holds) {
             return true;
         }
         // A node that was not asked may still be fetching. But each state that it has pulled from a

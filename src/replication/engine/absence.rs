@@ -124,7 +124,7 @@ impl ReplicationEngine {
             }
             Some(FenceChange::Fetched) => {
                 self.append_empty_batch(keyspace, now);
-                self.sync_log();
+                self.persist_all();
                 self.ticks.wake_soon();
             }
             Some(FenceChange::Asking(node, question)) => {

@@ -73,7 +73,9 @@ impl ReplicationEngine {
         let has_keys = (0..keyspace.databases()).any(|db| keyspace.visible_keys(db) > 0);
         let data = if has_keys { OwnData::Keys } else { OwnData::NoKeys };
         let next = now.wall_ms.get().max(verdict.latest.saturating_add(1));
-        let decision = self.admission.decide(self.reports(), data, verdict);
+        let ReplicationEngine { identity, versions, view, peers, admission, .. } = self;
+        let own = VersionReports { identity, versions, view, peers };
+        let decision = admission.decide(own, data, verdict, now);
         // A removed node hears from its group only if it dials that itself.
         for entry in verdict.members.iter().filter(|it| it.node != self.view.me()) {
             let is_unknown = !entry.address.is_empty() && self.view.get(entry.node).is_none();

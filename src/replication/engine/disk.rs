@@ -47,6 +47,12 @@ impl ReplicationEngine {
         self.journal.iter_mut().for_each(|it| it.awaited_drain = self.progress.ticket());
     }
 
+    /// Makes all that this node has now durable. Without a log that takes a snapshot.
+    pub(super) fn persist_all(&mut self) {
+        self.sync_log();
+        self.journal.iter_mut().for_each(|it| it.awaits_snapshot = !it.is_whole());
+    }
+
     /// Asks all peers to sync their logs once they have this node's batches.
     pub(super) fn request_syncs(&mut self) {
         let last = self.outbound.batch_log().last();
@@ -95,6 +101,7 @@ impl ReplicationEngine {
         engine.restart_move_step();
         engine.versions =
             Versions::restored(replica_state.holds, replica_state.may, replica_state.inbound);
+        engine.admission.loaded = engine.versions.holds().clone();
         engine.recent_merges.note_unlisted(engine.versions.may());
         engine.view.restore_quorum(replica_state.quorum);
         engine.admission.provenance = match replica_state.provenance {

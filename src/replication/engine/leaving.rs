@@ -64,8 +64,15 @@ impl ReplicationEngine {
             self.review_soon(now);
         }
         self.request_syncs();
-        // As in a move, only nodes with a log wait for disks. Others would wait for a snapshot.
-        Ok(self.leave_wait(keyspace, &successors, self.durability().logs_all()))
+        Ok(self.leave_wait(keyspace, &successors, self.settings().survives))
+    }
+
+    /// Whether a peer is leaving, and has batches that this node would lose in a crash.
+    pub(super) fn awaits_confirmation_to_leave(&self, node: NodeId) -> bool {
+        let reports = self.reports();
+        let lacks = |batches| !covers(reports.certain(), batches);
+        self.roles.roster.others().any(|it| it.node == node && it.is_leaving())
+            && reports.of(node).is_some_and(|it| lacks(&it.holds) || lacks(&it.may))
     }
 
     /// Whether this node is leaving, and a node that stays has confirmed its last write.

@@ -79,7 +79,7 @@ impl ReplicationEngine {
         self.check_side(now);
 
         if let Some(before) = before.as_ref().filter(|it| it.is_member()) {
-            self.review_stored_fences(node, before.incarnation);
+            self.note_changed_member(node, before.incarnation);
         }
         let Some(after) = self.view.get(node) else { return false };
         self.peers.follow(before.as_ref(), after, self.outbound.batch_log().sent(), now);
@@ -96,7 +96,7 @@ impl ReplicationEngine {
         let incarnation = self.view.get(node).map_or(0, |entry| entry.incarnation);
         let is_removed = self.view.set_state(node, state);
         if is_removed {
-            self.review_stored_fences(node, incarnation);
+            self.note_changed_member(node, incarnation);
             self.identity.abandon_open_epochs();
             self.peers.remove(node, why);
             self.ticks.wake_soon();

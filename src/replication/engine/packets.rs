@@ -36,7 +36,10 @@ impl ReplicationEngine {
             }
             Packet::AckRequest(()) => self.receive_ack_request(node, now),
             Packet::DiskRequest(()) => {
-                self.sync_log();
+                match self.awaits_confirmation_to_leave(node) {
+                    true => self.persist_all(),
+                    false => self.sync_log(),
+                }
                 return Affected::AllPeers;
             }
             Packet::Standing(standing) => self.receive_standing(node, standing, now),

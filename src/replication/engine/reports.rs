@@ -176,7 +176,7 @@ impl ReplicationEngine {
             omitted: Default::default(),
             retried_writers: TrailingField(self.folding.retried_writers.clone()),
             displaced_minutes: TrailingField(self.view.departures.displaced_minutes.clone()),
-            fences: TrailingField(self.absence.fence_report()),
+            fences: TrailingField(self.absence.fence_report(&self.view)),
         }
     }
 

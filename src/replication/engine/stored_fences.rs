@@ -16,10 +16,6 @@ impl ReplicationEngine {
     #[inline]
     pub(super) fn may_meet(&mut self, node: NodeId) -> bool {
         if self.absence.stored.lacks(node) && !is_planted!(FenceOutlivesContact) {
-            // The peers rely on the last report of a node that leaves.
-            if self.departure.is_some() {
-                return false;
-            }
             self.absence.stored.note_contact(node);
         }
         self.end_side_without(node);
@@ -40,16 +36,19 @@ impl ReplicationEngine {
         }
     }
 
-    /// Reviews the stored fences after a change of the entry of a member, which had this
-    /// `incarnation`. Call this while the member's last report is still known.
-    pub(super) fn review_stored_fences(&mut self, node: NodeId, incarnation: u64) {
+    /// Reviews the stored fences and the visits after a change of the entry of a member, which had
+    /// this `incarnation`. Call this while the member's last report is still known.
+    pub(super) fn note_changed_member(&mut self, node: NodeId, incarnation: u64) {
         let same = self.view.get(node).filter(|entry| entry.incarnation == incarnation);
         let last = match same.map(|entry| entry.state) {
             Some(MemberState::Member) => return,
-            Some(MemberState::Left) => self.reports().of(node).and_then(|it| it.fences.0.clone()),
+            Some(MemberState::Left) => {
+                self.absence.visits.note_left(node);
+                self.reports().of(node).and_then(|it| it.fences.0.clone())
+            }
             _ => None,
         };
-        self.absence.stored.note_removed(node, &last.unwrap_or_default().stored);
+        self.absence.stored.note_removed(node, &last.unwrap_or_default());
     }
 
     /// Adds some of the old names that the log lacks to the next record group.

@@ -200,6 +200,8 @@ pub(crate) struct Journal {
     /// The members that a fence would lack after a crash, each with the last record group that
     /// stores such a fence.
     fenced_off: BTreeMap<NodeId, u64>,
+    /// Whether something waits for a snapshot, because the journal is suspended.
+    pub(crate) awaits_snapshot: bool,
     /// Whether a snapshot begins after the next record group.
     pub(crate) is_snapshot_next: bool,
     /// The drain whose record group a client of a peer waits for.
@@ -421,7 +423,7 @@ impl Journal {
     /// Logs states of keys again. Recovery can use them once the snapshot that now begins is
     /// complete.
     pub(crate) fn begin_snapshot(&mut self) {
-        self.is_snapshot_next = true;
+        (self.is_snapshot_next, self.awaits_snapshot) = (true, false);
         if let Coverage::Suspended { last } = self.coverage {
             self.coverage = Coverage::Awaited { last };
             // The next record group then records what the node holds, even if that has not changed.

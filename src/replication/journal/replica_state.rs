@@ -241,6 +241,7 @@ impl ReplicaState {
             && self.restored_ms == later.restored_ms
             && self.voters == later.voters
             && self.fences == later.fences
+            && self.provenance.has_left == later.provenance.has_left
             && self.epochs.are_like(&later.epochs)
     }
 
@@ -248,6 +249,7 @@ impl ReplicaState {
     /// because the data that they describe was not logged.
     pub(crate) fn adopt_identity(&mut self, later: ReplicaState) {
         self.provenance.confirmed = later.provenance.confirmed;
+        self.provenance.has_left = later.provenance.has_left;
         vector::join(&mut self.collected, &later.collected);
         self.reserved = self.reserved.max(later.reserved);
         (self.node, self.incarnation) = (later.node, later.incarnation);

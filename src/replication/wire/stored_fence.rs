@@ -25,8 +25,15 @@ pub(crate) struct FenceRecord {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct FenceReport {
     pub(crate) stored: Vec<FenceRecord>,
-    /// Whether the sender has joined without ever meeting a member that its side lacks.
-    pub(crate) is_newcomer: bool,
+    /// The members with which the sender has never exchanged data, if it can tell.
+    pub(crate) never_met: Vec<NodeId>,
+}
+
+impl FenceReport {
+    /// Whether the sender has joined without ever meeting one of the `absent` members.
+    pub(crate) fn is_newcomer(&self, absent: &[NodeId]) -> bool {
+        absent.iter().all(|node| self.never_met.contains(node))
+    }
 }
 
 /// Some consecutive lists of old names. It is also the payload of a journal record.

@@ -80,11 +80,12 @@ pub(crate) fn hand_over(
         if began.elapsed() > timeout {
             return Err(LeaveError::Timeout(awaited));
         }
+        // Nodes that begin to leave at the same time learn of each other in this pause.
+        thread::sleep(POLL_INTERVAL);
         if !vote.advance(client, &stays)? && awaited != reported {
             say(&format!("Waiting for {awaited}"));
             reported = awaited;
         }
-        thread::sleep(POLL_INTERVAL);
     }
 }
 

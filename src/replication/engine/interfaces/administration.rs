@@ -67,6 +67,11 @@ impl Administration<'_> {
         self.engine.begin_leaving(keyspace, now)
     }
 
+    /// Whether the member with this address of its cluster port is leaving the cluster.
+    pub fn is_leaving_at(&self, address: &str) -> bool {
+        self.engine.roles.roster.others().any(|it| it.address == address && it.is_leaving())
+    }
+
     /// Undoes [`Administration::prepare_to_leave`].
     pub fn stay(&mut self, now: Now) {
         self.engine.roles.leaving = None;
@@ -109,6 +114,7 @@ impl Administration<'_> {
     pub fn leave(&mut self, keyspace: &Keyspace, now: Now) {
         let engine = &mut *self.engine;
         engine.departure.get_or_insert(Departure::Shutdown);
+        engine.admission.provenance.has_left = true;
         engine.drain(keyspace, now);
         engine.ticks.wake_soon();
         engine.detector.leave(now);

@@ -5,6 +5,7 @@ use crate::caller::{ConnectionId, Dial, Now};
 use crate::engine::{Departure, ReplicationEngine};
 use crate::journal::Journal;
 use crate::peers::PeerState;
+use crate::versions::VersionReports;
 use crate::wire::message::ControlMessage;
 use crate::wire::{Greeting, Lineage, Packet, PeerRefusal, Resume};
 use headcount_base::NodeId;
@@ -135,6 +136,13 @@ impl Handshakes<'_> {
             return Err(PeerRefusal::Databases { dialler: peer.databases, acceptor: databases });
         }
         if let Err(refusal) = self.check(&peer, now) {
+            if let PeerRefusal::Verdict(verdict) = &refusal {
+                // A node that gives up its data must not offer to keep that of another one.
+                if self.is_giving_up() {
+                    return Err(PeerRefusal::NotReady);
+                }
+                self.engine.admission.note_judged(peer.node, verdict, now);
+            }
             // Only a dialler acts on a verdict, so this node has to dial that one in turn.
             if matches!(&refusal, PeerRefusal::Verdict(it) if it.judge_lacks && it.objection.is_none())
             {
@@ -209,9 +217,16 @@ impl Handshakes<'_> {
         engine.admission.judge(engine.reports(), peer)
     }
 
+    fn is_giving_up(&self) -> bool {
+        matches!(self.engine.departure, Some(Departure::GivingUp { .. }))
+    }
+
     fn check_ready(&mut self) -> Result<(), PeerRefusal> {
-        let is_giving_up = matches!(self.engine.departure, Some(Departure::GivingUp { .. }));
-        if !is_giving_up && self.engine.may_connect() { Ok(()) } else { Err(PeerRefusal::NotReady) }
+        if !self.is_giving_up() && self.engine.may_connect() {
+            Ok(())
+        } else {
+            Err(PeerRefusal::NotReady)
+        }
     }
 
     /// Records a peer's current identity and addresses.
@@ -227,9 +242,8 @@ impl Handshakes<'_> {
                 others.into_iter().filter(|it| it != node).for_each(|it| engine.hang_up_if_old(it));
             }
         }
-        engine.admission.lacks_in_other_groups |= greeting.lineage.as_ref().is_some_and(|it| {
-            engine.admission.provenance.lacks(engine.view.me(), &engine.versions, &it.confirmed)
-        });
+        let ReplicationEngine { identity, versions, view, peers, admission, .. } = engine;
+        admission.note_group_of(VersionReports { identity, versions, view, peers }, greeting);
         let known = engine.peers.get(node).map(|peer| (peer.replica(), peer.boot_id()));
         if known != Some((Some(greeting.replica()), *boot_id)) {
             engine.second_round = SecondRound::AfterFirstRounds;

@@ -190,14 +190,16 @@ impl Persistence<'_> {
         self.engine.journal = None;
     }
 
-    /// Whether a node without a log should take a snapshot, because much garbage waits for one.
-    /// Less than `min_bytes` of new garbage is not worth it while memory lasts.
-    pub fn garbage_needs_snapshot(&mut self, keyspace: &Keyspace, min_bytes: u64) -> bool {
+    /// Whether a node without a log should take a snapshot, because much garbage, a fence or a node
+    /// that leaves waits for one. Less than `min_bytes` of new garbage is not worth it while
+    /// memory lasts.
+    pub fn needs_snapshot(&mut self, keyspace: &Keyspace, min_bytes: u64) -> bool {
         let engine = &mut *self.engine;
         let memory = keyspace.memory.get();
         let step_bytes = budget_bytes(engine.settings(), memory).max(min_bytes);
         let garbage = &mut engine.absence.garbage;
-        engine.collector.has_garbage()
-            && (garbage.take_growth(step_bytes) || garbage.is_critical(memory))
+        engine.journal.as_ref().is_some_and(|journal| journal.awaits_snapshot)
+            || engine.collector.has_garbage()
+                && (garbage.take_growth(step_bytes) || garbage.is_critical(memory))
     }
 }
