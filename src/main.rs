@@ -77,7 +77,7 @@ fn run(invocation: Invocation) -> Result<(), Box<dyn Error>> {
         Invocation::Follow(options) => Ok(follow::follow(&options)?),
         Invocation::Compare(options) => Ok(compare::compare(&options)?),
         Invocation::Export(options) => Ok(export::export(&options)?),
-        Invocation::Dump(login) => Ok(dump::dump(&login)?),
+        Invocation::Dump(options) => Ok(dump::dump(&options)?),
         Invocation::Restore(options) => Ok(restore::restore(&options)?),
         Invocation::Rebalance(options) => Ok(rebalance::run(&options)?),
         Invocation::Leave(options) => Ok(leave::run(&options)?),

@@ -301,7 +301,7 @@ _headcount() {
             return 0
             ;;
         headcount__subcmd__dump)
-            opts="-h -p -s -a --host --port --socket --user --pass --tls --cacert --cacertdir --cert --key --sni --insecure"
+            opts="-h -p -s -a --own-group --host --port --socket --user --pass --tls --cacert --cacertdir --cert --key --sni --insecure"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 mapfile -t COMPREPLY < <(compgen -W "${opts}" -- "${cur}")
                 return 0

@@ -160,6 +160,7 @@ complete -c headcount -n "__fish_headcount_using_subcommand dump" -l cacertdir -
 complete -c headcount -n "__fish_headcount_using_subcommand dump" -l cert -d 'A client certificate, if the server asks for one' -r -F
 complete -c headcount -n "__fish_headcount_using_subcommand dump" -l key -d 'The private key of that certificate' -r -F
 complete -c headcount -n "__fish_headcount_using_subcommand dump" -l sni -d 'The name in the server\'s certificate, if it is not the host' -r
+complete -c headcount -n "__fish_headcount_using_subcommand dump" -l own-group -d 'Read only the keys of this node\'s group, without linearizable keys'
 complete -c headcount -n "__fish_headcount_using_subcommand dump" -l tls -d 'Connect by TLS'
 complete -c headcount -n "__fish_headcount_using_subcommand dump" -l insecure -d 'Do not verify the server\'s certificate'
 complete -c headcount -n "__fish_headcount_using_subcommand restore" -l group -d 'Restore only the keys of this group. May be repeated' -r

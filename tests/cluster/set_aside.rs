@@ -205,9 +205,23 @@ fn a_node_that_has_left_brings_nothing_back_through_an_absent_member() {
     await_on_all(&cluster, "MGET views session", &[Some(1), None]);
 }
 
+/// Follows the manual's advice for a node that has the only copy of its keys.
+fn restore_only_copy(cluster: &Cluster, from: usize, to: usize) {
+    let folder = TempDir::new().expect("a folder");
+    let path = folder.path().join("counts.hcb");
+    let file = std::fs::File::create(&path).expect("a file");
+    let dumped =
+        try_run(cluster.server(from), &["dump", "--own-group"], Stdio::null(), file.into());
+    let words = ["restore", path.to_str().expect("UTF-8"), "--lost"];
+    for output in [dumped, try_run(cluster.server(to), &words, Stdio::null(), Stdio::piped())] {
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    }
+}
+
 #[test]
 fn a_removed_node_does_not_wait_for_a_new_one_that_lacks_its_keys() {
     let mut cluster = groups::start(&["main", "main", "b"]);
+    groups::give(&cluster, (0, 99), 2);
     tell(&mut cluster.connect(0), &["INCRBY views 5", "WAIT 1 0"]);
     cluster.between(&[1], &[0, 2, 3], Way::Reset);
     cluster.kill(0);
@@ -216,6 +230,9 @@ fn a_removed_node_does_not_wait_for_a_new_one_that_lacks_its_keys() {
     eventually("the new node has joined", || cluster.peers(2).len() == 1);
     cluster.heal();
     await_problem(&cluster, 1, "forgotten", "only copy");
+    cluster.between(&[1], &[2], Way::Reset);
+    restore_only_copy(&cluster, 1, 3);
+    assert_eq!(ask::<i64>(&mut cluster.connect(3), "GET views"), 5);
 }
 
 #[test]
@@ -231,13 +248,6 @@ fn a_removed_group_keeps_the_only_copy_of_its_keys() {
         await_problem(&cluster, node, "forgotten", "only copy");
         assert_eq!(ask::<i64>(&mut cluster.connect(node), "GET moved"), 5);
     }
-
-    // The manual's advice for such a node brings its keys to the cluster.
-    let folder = TempDir::new().expect("a folder");
-    let path = folder.path().join("counts.hcb");
-    let file = std::fs::File::create(&path).expect("a file");
-    assert!(try_run(cluster.server(1), &["dump"], Stdio::null(), file.into()).status.success());
-    [1, 2].into_iter().for_each(|node| cluster.kill(node));
     cluster.run_with(
         3,
         &["--cluster-group", "b", "--cluster-peer", &cluster.network.address(0).to_string()],
@@ -245,9 +255,8 @@ fn a_removed_group_keeps_the_only_copy_of_its_keys() {
     eventually("the group answers", || {
         try_ask::<i64>(&mut cluster.connect(0), "INCRBY moved 0").is_ok()
     });
-    let words = ["restore", path.to_str().expect("UTF-8"), "--lost"];
-    let output = try_run(cluster.server(0), &words, Stdio::null(), Stdio::piped());
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    restore_only_copy(&cluster, 1, 0);
+    [1, 2].into_iter().for_each(|node| cluster.kill(node));
     await_on_all(&cluster, "MGET moved", &[Some(5)]);
 }
 

@@ -134,7 +134,9 @@ impl Absent<'_> {
 }
 
 fn silent(facts: &Facts, _: &Rises) -> Option<Problem> {
-    let away = Absent::of(facts, Absence::Silent)?;
+    // A node that stays out has a problem of its own, and will not merge.
+    let stays_out = facts.cluster.as_ref()?.standoff.is_some();
+    let away = Absent::of(facts, Absence::Silent).filter(|_| !stays_out)?;
     let title = format!("Cut off from {}", away.names());
     let effect = match facts.config.one_address.rules.quorum {
         true => {

@@ -227,19 +227,14 @@ impl JournalReplay {
                 self.take_replica_state(keyspace, replica_state)
             }
             SUSPENDED => {
-                let at_ms = read(&payload)?;
-                self.suspended_ms.get_or_insert(at_ms);
+                self.suspended_ms.get_or_insert(read(&payload)?);
                 ReplayStep::Done
             }
             RESUMED => {
                 self.suspended_ms = None;
                 ReplayStep::Done
             }
-            OLD_NAMES => {
-                let page: NamesPage = read(&payload)?;
-                self.old_names.entry(page.id).or_default().add(page);
-                ReplayStep::Done
-            }
+            OLD_NAMES => self.take_old_names(read(&payload)?),
             STABLE => {
                 ReplayStep::Change(RecordedChange::Stable(incarnations(keyspace, &payload)?.0))
             }
@@ -366,6 +361,11 @@ impl JournalReplay {
             Some(_) => self.replica_state().adopt_identity(replica_state),
             None => self.set_replica_state(replica_state),
         }
+        ReplayStep::Done
+    }
+
+    fn take_old_names<'a>(&mut self, page: NamesPage) -> ReplayStep<'a> {
+        self.old_names.entry(page.id).or_default().add(page);
         ReplayStep::Done
     }
 

@@ -31,7 +31,7 @@ impl Standoff {
     pub fn advice(&self) -> String {
         match self {
             Standoff::OnlyCopy => {
-                "Copy its keys to the cluster by `headcount dump` and `headcount \
+                "Copy its keys to the cluster by `headcount dump --own-group` and `headcount \
                  restore --lost`. Then start it with an empty `dir`."
                     .to_owned()
             }

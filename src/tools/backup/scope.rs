@@ -17,7 +17,7 @@ pub(crate) enum BackupScope {
     Unknown,
     /// The file was written by `headcount dump`.
     Dump,
-    /// The file is a scheduled backup of this node group.
+    /// The file has only this node group, as a scheduled backup does.
     Group(String),
 }
 

@@ -28,9 +28,9 @@ pub(crate) use key_map::KeyMap;
 pub(crate) use login::PASSWORD_VARIABLE;
 pub use login::{Login, ServerAddress};
 pub(crate) use options::{
-    ContainerOptions, DemoOptions, ExistingKeys, ExportOptions, ImportOptions, LeaveOptions,
-    MigrateOptions, PlannedNode, RebalanceOptions, RestoreOptions, ScaleOptions, ScalePhase,
-    StatusOptions,
+    ContainerOptions, DemoOptions, DumpOptions, ExistingKeys, ExportOptions, ImportOptions,
+    LeaveOptions, MigrateOptions, PlannedNode, RebalanceOptions, RestoreOptions, ScaleOptions,
+    ScalePhase, StatusOptions,
 };
 pub use process_list::hide_secrets;
 pub use syntax::command;
@@ -58,7 +58,7 @@ pub enum Invocation {
     /// Write data files of Redis or Valkey to a running server.
     Import(Box<ImportOptions>),
     /// Write all keys of a running server to standard output.
-    Dump(Box<Login>),
+    Dump(Box<DumpOptions>),
     /// Write a backup that `headcount dump` has created to a running server.
     Restore(Box<RestoreOptions>),
     /// Copy the data of a running Redis or Valkey to a running server, and then its changes.

@@ -120,6 +120,14 @@ pub struct RebalanceOptions {
     pub(crate) dry_run: bool,
 }
 
+/// Options of `headcount dump`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DumpOptions {
+    pub(crate) login: Login,
+    /// Whether the other groups are left out.
+    pub(crate) own_group: bool,
+}
+
 /// Options of `headcount leave`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LeaveOptions {

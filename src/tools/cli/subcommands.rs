@@ -5,9 +5,9 @@ use super::Invocation;
 use super::key_map::KeyMapArgs;
 use super::login::LoginArgs;
 use super::options::{
-    ContainerOptions, DemoOptions, ExistingKeys, ExportOptions, ImportOptions, LeaveOptions,
-    MigrateOptions, PlannedNode, RebalanceOptions, RestoreOptions, ScaleOptions, ScalePhase,
-    StatusOptions,
+    ContainerOptions, DemoOptions, DumpOptions, ExistingKeys, ExportOptions, ImportOptions,
+    LeaveOptions, MigrateOptions, PlannedNode, RebalanceOptions, RestoreOptions, ScaleOptions,
+    ScalePhase, StatusOptions,
 };
 use super::redis_url::SourceArgs;
 use super::values;
@@ -184,6 +184,9 @@ Any one node gives the keys of the whole cluster.
 Example:
   headcount dump --port 7001 > counts.hcb")]
     Dump {
+        /// Read only the keys of this node's group, without linearizable keys
+        #[arg(long)]
+        own_group: bool,
         /// Standard output, which is the default
         #[arg(hide = true, value_parser = values::standard_output)]
         output: Option<()>,
@@ -337,7 +340,9 @@ impl Subcommand {
                 let login = login.check()?;
                 Invocation::Export(Box::new(ExportOptions { login, field_deadlines, accept_loss }))
             }
-            Subcommand::Dump { login, .. } => Invocation::Dump(Box::new(login.check()?)),
+            Subcommand::Dump { login, own_group, .. } => {
+                Invocation::Dump(Box::new(DumpOptions { login: login.check()?, own_group }))
+            }
             Subcommand::Restore { new: true, lost: true, .. } => {
                 return Err("--new overwrites keys and --lost merges them: choose one".to_owned());
             }

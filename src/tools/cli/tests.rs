@@ -28,6 +28,7 @@ fn a_server_is_named_as_in_redis_cli() {
         password: Some(b"--x".to_vec()),
         tls: None,
     };
+    let expected = DumpOptions { login: expected, own_group: false };
     assert_eq!(parsed("dump -s /run/s --user ann -a --x"), Invocation::Dump(Box::new(expected)));
 }
 

@@ -10,9 +10,10 @@ use std::io::{self, IsTerminal, Write};
 use std::time::Instant;
 
 use crate::backup::{BackupError, BackupKey, BackupScope};
-use crate::cli::Login;
-use crate::remote::{self, CommandRunner, ProgressMeter, grouped, read_moments};
+use crate::cli::DumpOptions;
+use crate::remote::{self, CommandRunner, ProgressMeter, grouped, read_moment, read_moments};
 use headcount_client::Reply;
+use headcount_resp::info_text::field;
 use output::{BackupOutput, Dumped};
 
 /// Runs `headcount dump`. The backup goes to standard output, everything else to standard error.
@@ -21,19 +22,31 @@ use output::{BackupOutput, Dumped};
 /// Fails if the server or standard output ended the dump. The backup then lacks its footer, so it
 /// cannot be mistaken for a complete one. Also fails if linearizable keys cannot be read. The
 /// backup then has everything else, and says what it lacks.
-pub fn dump(login: &Login) -> Result<(), BackupError> {
+pub fn dump(options: &DumpOptions) -> Result<(), BackupError> {
+    let &DumpOptions { ref login, own_group } = options;
     if io::stdout().is_terminal() {
         return Err(BackupError::OutputIsTerminal);
     }
     let mut first = remote::connect(login).and_then(remote::check_release)?;
     let out = io::BufWriter::with_capacity(1 << 20, io::stdout().lock());
-    let mut output = BackupOutput::begin(out, node_id(&mut first)?, &BackupScope::Dump)?;
-    output.add_linearizable(&mut first)?;
+    let mut scope = BackupScope::Dump;
+    if own_group {
+        let info = remote::call_for_text(&mut first, &[b"INFO", b"replication"])?;
+        scope = BackupScope::Group(field(&info, "group").to_owned());
+    }
+    let mut output = BackupOutput::begin(out, node_id(&mut first)?, &scope)?;
+    if !own_group {
+        output.add_linearizable(&mut first)?;
+    }
     let (begun, mut progress) = (Instant::now(), ProgressMeter::begin(0));
-    let result = read_moments(first, login, |db, name, payload| {
+    let add = |db, name: &[u8], payload: &[u8]| {
         progress.show(output.dumped.bytes, output.dumped.contents.keys);
         output.add(BackupKey { db, name, payload })
-    });
+    };
+    let result = match own_group {
+        true => read_moment(&mut first, add).map(drop),
+        false => read_moments(first, login, add),
+    };
     progress.end();
     result?;
     let Dumped { contents, bytes, gap } = output.finish()?;
