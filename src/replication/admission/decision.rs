@@ -57,7 +57,9 @@ impl Admission {
         }
         if is_of_group && self.provenance.is_kept_by(lineage) {
             // In a ring of nodes that have each removed the next one, all would give up at once.
-            let refused = self.refused.filter(|(_, at_ms)| now.mono_ms.since(*at_ms) < STANDOFF_MS);
+            let refused = self.refused.filter(|(node, at_ms)| {
+                now.mono_ms.since(*at_ms) < STANDOFF_MS && !own.view.is_member(*node)
+            });
             let apart = |(node, _)| Decision::StayOut(Standoff::Apart(node));
             return refused.map_or(Decision::GiveUp, apart);
         }
