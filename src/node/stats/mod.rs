@@ -291,11 +291,18 @@ impl Stats {
         self.tracks_latencies.store(on, Relaxed);
     }
 
-    /// Creates the counters for one more thread. They exist as long as the node.
+    /// Returns counters for one more thread. Their sums count as long as the node runs, so the
+    /// thread continues those of a writer that has ended, if there is one.
     pub fn for_thread(&self) -> ThreadStats {
-        let commands = (0..self.command_count).map(|_| CommandBlock::default()).collect();
-        let block = Arc::new(CachePadded::new(Block { commands, ..Block::default() }));
-        self.blocks.lock().push(block.clone());
+        let mut blocks = self.blocks.lock();
+        let unused =
+            blocks.iter_mut().find_map(|it| Arc::get_mut(it).is_some().then(|| it.clone()));
+        let block = unused.unwrap_or_else(|| {
+            let commands = (0..self.command_count).map(|_| CommandBlock::default()).collect();
+            let block = Arc::new(CachePadded::new(Block { commands, ..Block::default() }));
+            blocks.push(block.clone());
+            block
+        });
         let tracks_latencies = self.tracks_latencies.clone();
         ThreadStats { block, tracks_latencies, single_writer: PhantomData }
     }
@@ -408,6 +415,15 @@ mod tests {
         let (totals, commands) = (stats.totals(), stats.commands());
         assert_eq!((totals.calls, commands[1].duration_ns), (1, 7));
         assert_eq!((commands[1].failed, totals.read_bytes), (0, 0));
+    }
+
+    /// Each snapshot and each scheduled backup runs commands with counters of its own.
+    #[test]
+    fn writers_that_have_ended_leave_their_sums_but_take_no_more_memory() {
+        let stats = Stats::new(3);
+        let _running = stats.for_thread();
+        (0..10).for_each(|_| stats.for_thread().ran(1, 1, 0, 7));
+        assert_eq!((stats.totals().calls, stats.blocks.lock().len()), (10, 2));
     }
 
     #[test]
