@@ -86,6 +86,8 @@ fn a_node_that_is_leaving_gets_no_vote() {
     eventually("the node may leave", || {
         try_ask::<()>(&mut nodes.cluster.connect(1), "CLUSTER LEAVE").is_ok()
     });
+    // The second write follows the notice that tells the voter.
+    tell(&mut nodes.cluster.connect(1), &["INCR views", "WAIT 1 0", "INCR views", "WAIT 1 0"]);
     let add = format!("CLUSTER VOTER ADD {}", nodes.cluster.network.address(1));
     assert!(refusal(&nodes.cluster, 0, &add).contains("is leaving"));
 }
