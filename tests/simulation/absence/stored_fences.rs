@@ -96,7 +96,7 @@ impl Site {
             let online = self.cluster.with_key(node, "online", |keys, key| {
                 keys.edit_set(key, Missing::Skip, |set| set.view().len()).ok().flatten()
             });
-            assert_eq!((keys as u64, online), (USERS + 1, Some(Some(USERS as usize))), "{node}");
+            assert_eq!((keys, online), (USERS + 1, Some(Some(USERS as usize))), "{node}");
             assert_eq!(self.cluster.tombstones_waiting(node), 0, "node {node}");
         }
     }
@@ -149,8 +149,7 @@ fn restarts_in_a_stalled_move_add_no_garbage() {
     });
     site.apply(Fault::Start, 1);
     site.wait(2 * DAY_MS);
-    let keys =
-        |node| site.cluster.with_keyspace(node, |keyspace, _| keyspace.visible_keys(0) as u64);
+    let keys = |node| site.cluster.with_keyspace(node, |keyspace, _| keyspace.visible_keys(0));
     assert_eq!([0, 1, 2].map(keys), [0, 0, USERS + 1]);
 }
 
