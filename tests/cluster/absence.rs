@@ -109,12 +109,15 @@ fn a_fence_outlives_a_stop_of_nodes_without_a_log() {
 #[test]
 fn nodes_without_a_disk_hand_a_fence_to_each_other() {
     restarts_add_no_garbage(&["--appendonly", "no", "--save", ""], |cluster| {
-        for node in [1, 0, 1, 1] {
+        for node in [1, 0, 1, 1, 1] {
             cluster.restart_unconnected(node);
             await_service(cluster, node);
+            assert!(
+                !cluster.log(node).contains("come and gone"),
+                "a node that has left is kept out"
+            );
             eventually("the fence is back", || number(cluster, node, "garbage_bounded") == 1);
         }
-        assert!(!cluster.log(1).contains("come and gone"), "a node that has left is kept out");
     });
 }
 
