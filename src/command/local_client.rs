@@ -58,7 +58,8 @@ impl LocalClient {
     }
 
     /// Creates a client of the node that runs in this process. The node accepts its commands even
-    /// while it refuses other clients with `-LOADING`, and regardless of ACL rules.
+    /// while it refuses other clients with `-LOADING`, and regardless of ACL rules. The slow
+    /// log, MONITOR and the statistics of commands do not show them.
     pub fn running(node: Arc<Node>) -> LocalClient {
         LocalClient::of(node, true)
     }
@@ -69,9 +70,9 @@ impl LocalClient {
         let client = Arc::new(ClientHandle::new(0, client));
         let mut session = Session::new(client, &Access::new(None));
         // This makes blocking commands return immediately.
-        (session.execution.in_exec, session.execution.is_importer) = (true, true);
+        (session.execution.in_exec, session.execution.is_own) = (true, true);
         LocalClient {
-            thread_stats: node.stats.for_thread(),
+            thread_stats: node.stats.uncounted(),
             node,
             has_clock,
             session,

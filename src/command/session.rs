@@ -66,8 +66,8 @@ pub struct Execution {
     pub(crate) in_exec: bool,
     /// Whether a script issues the commands.
     pub(crate) in_script: bool,
-    /// Whether the session imports data into a server that refuses all others until it is done.
-    pub(crate) is_importer: bool,
+    /// Whether the server itself issues the commands, to import data or to write a backup.
+    pub(crate) is_own: bool,
     /// Whether a connection executes the requests, which can hand scripts over to the script thread
     /// ([`After::AwaitScript`]).
     pub hands_over: bool,

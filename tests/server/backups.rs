@@ -5,6 +5,7 @@ mod moment;
 mod repeated;
 mod shared_folder;
 mod tokens;
+mod unseen;
 
 use std::fs::{self, File};
 use std::io::Write;

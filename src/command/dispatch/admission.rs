@@ -41,7 +41,7 @@ impl Batch<'_, '_> {
             return refused(busy(self.node));
         }
         // Redis checks no memory while it loads, so this check comes first.
-        if !flags.has(Flags::LOADING) && self.node.is_loading() && !session.execution.is_importer {
+        if !flags.has(Flags::LOADING) && self.node.is_loading() && !session.execution.is_own {
             return refused(&loading_error(self.node));
         }
         let config = self.config.get(&self.node.config);

@@ -16,7 +16,7 @@ impl Batch<'_, '_> {
     #[inline]
     pub(super) fn primary_config(&self, session: &Session) -> Option<&Config> {
         self.node.cluster.as_ref()?;
-        self.config.last().filter(|it| it.needs_primary() && !session.execution.is_importer)
+        self.config.last().filter(|it| it.needs_primary() && !session.execution.is_own)
     }
 
     #[inline]

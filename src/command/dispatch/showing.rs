@@ -21,7 +21,7 @@ impl Batch<'_, '_> {
         let slower = u64::try_from(config.slowlog.slower_than_us)
             .is_ok_and(|threshold_us| elapsed_us >= threshold_us);
         let unix_seconds = self.now_ms / 1000;
-        if slower && !entry.command.flags.has(Flags::SKIP_SLOWLOG) {
+        if slower && !entry.command.flags.has(Flags::SKIP_SLOWLOG) && !session.execution.is_own {
             let max_len = usize::try_from(config.slowlog.max_len).unwrap_or(usize::MAX);
             let shown = shown(entry, args);
             let words = shown.into_iter();
@@ -58,7 +58,7 @@ impl Batch<'_, '_> {
     }
 
     pub(super) fn feed_monitors(&self, entry: &CommandEntry, session: &Session, args: Args<'_>) {
-        if session.forwarding.is_own_part() {
+        if session.forwarding.is_own_part() || session.execution.is_own {
             return;
         }
         let words = shown(entry, args);

@@ -88,7 +88,7 @@ impl Share {
 
 /// Whether this node executes the command because it is a primary.
 fn is_routed(call: &Call<'_, '_>) -> bool {
-    let is_for_this_node = call.session.modes.read_only || call.session.execution.is_importer;
+    let is_for_this_node = call.session.modes.read_only || call.session.execution.is_own;
     call.node.cluster.is_some() && !is_for_this_node && call.node.config().needs_primary()
 }
 

@@ -9,7 +9,7 @@ use headcount_store::KeyRef;
 /// Records an increment that has taken a counter to `value`.
 #[inline(always)]
 pub(crate) fn record_integer(call: &mut Call<'_, '_>, key: KeyRef<'_>, by: i64, value: i64) {
-    if !call.session.execution.is_importer {
+    if !call.session.execution.is_own {
         call.keys.history().record_count(key, by, value);
     }
 }
@@ -46,5 +46,5 @@ pub(crate) fn record_score(call: &mut Call<'_, '_>, key: KeyRef<'_>, by: f64) {
 
 #[inline(always)]
 pub(crate) fn is_recorded(call: &Call<'_, '_>, key: KeyRef<'_>) -> bool {
-    call.node.keyspace.recording.has_history(key.name) && !call.session.execution.is_importer
+    call.node.keyspace.recording.has_history(key.name) && !call.session.execution.is_own
 }

@@ -39,7 +39,7 @@ struct Added {
 }
 
 pub(super) fn xadd(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
-    let options = XaddOptions::parse(call.args, call.session.execution.is_importer)?;
+    let options = XaddOptions::parse(call.args, call.session.execution.is_own)?;
     let trim = options.trim.finish(&call.node.config())?;
     if options.fields.len() < 2 || options.fields.len() % 2 == 1 {
         return Err(CommandError::arity("xadd"));

@@ -122,11 +122,11 @@ pub(super) fn xclaim(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let ids = call.args.from(5).iter().map_while(|text| parse_id(text, 0).ok());
     let ids: Vec<EntryId> = ids.collect();
     // The clock does not advance while commands are replayed.
-    let latest_ms = if call.session.execution.is_importer { u64::MAX } else { claim.now_ms };
+    let latest_ms = if call.session.execution.is_own { u64::MAX } else { claim.now_ms };
     let last = parse_options(&mut claim, call.args.from(5 + ids.len()), latest_ms)?;
     // A file may say that a deleted entry is still pending. A command that Redis replicates, which
     // drops such an entry, always has LASTID.
-    claim.takes_deleted = call.session.execution.is_importer && claim.force && last.is_none();
+    claim.takes_deleted = call.session.execution.is_own && claim.force && last.is_none();
     let reply = &mut call.reply;
     let is_new = call.keys.edit_stream(key, Missing::Skip, |stream| {
         if let Some(last) = last {

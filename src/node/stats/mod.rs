@@ -298,11 +298,24 @@ impl Stats {
         let unused =
             blocks.iter_mut().find_map(|it| Arc::get_mut(it).is_some().then(|| it.clone()));
         let block = unused.unwrap_or_else(|| {
-            let commands = (0..self.command_count).map(|_| CommandBlock::default()).collect();
-            let block = Arc::new(CachePadded::new(Block { commands, ..Block::default() }));
+            let block = self.new_block();
             blocks.push(block.clone());
             block
         });
+        self.writer_of(block)
+    }
+
+    /// Returns counters that no sum includes, for the commands that the server itself issues.
+    pub fn uncounted(&self) -> ThreadStats {
+        self.writer_of(self.new_block())
+    }
+
+    fn new_block(&self) -> Arc<CachePadded<Block>> {
+        let commands = (0..self.command_count).map(|_| CommandBlock::default()).collect();
+        Arc::new(CachePadded::new(Block { commands, ..Block::default() }))
+    }
+
+    fn writer_of(&self, block: Arc<CachePadded<Block>>) -> ThreadStats {
         let tracks_latencies = self.tracks_latencies.clone();
         ThreadStats { block, tracks_latencies, single_writer: PhantomData }
     }
