@@ -6,7 +6,7 @@
 //! cancel exactly the writes that their node has seen, and concurrent writes survive.
 //!
 //! Every `merge` is commutative, associative and idempotent, and its result includes both inputs;
-//! `tests/core/laws` checks this. Nothing here reads a clock, draws a random number or takes a
+//! `tests/core/crdt/laws` checks this. Nothing here reads a clock, draws a random number or takes a
 //! lock: time is an argument, so a simulator can run the same code.
 //!
 //! Prior art: Shapiro et al., "A comprehensive study of CRDTs" (INRIA RR-7506, 2011) for

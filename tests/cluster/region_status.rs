@@ -8,9 +8,9 @@ use serde_json::json;
 
 use crate::clients::{ask, tell};
 use crate::nodes::Cluster;
-use crate::overview::{await_overview, await_problem, get, node_of, status};
 use crate::proxy::Way;
 use crate::support::{eventually, free_port};
+use crate::tools::overview::{await_overview, await_problem, get, node_of, status};
 
 /// Starts a node for each line of further flags.
 fn start(shared: &[&str], nodes: &[&str]) -> Cluster {

@@ -11,10 +11,10 @@ use crate::forwarding::{
 };
 use crate::groups::give;
 use crate::nodes::Cluster;
-use crate::overview::await_problem;
 use crate::proxy::Way;
 use crate::support::certificates::Authority;
 use crate::support::eventually;
+use crate::tools::overview::await_problem;
 
 /// Starts nodes one after the other, each given as `group@region`.
 fn start(places: &[&str], flags: &[&str]) -> Cluster {
@@ -262,7 +262,7 @@ fn a_client_stays_with_the_far_node_while_the_near_one_lacks_its_writes() {
     give(&cluster, (8_192, 16_383), 1);
     cluster.network.set(1, 2, Way::Throttled { bytes_per_s: 20_000, delay: Duration::ZERO });
     let [writer, other] = &mut [0, 0].map(|node| client(&cluster, node));
-    let noise: String = (0..1_000).map(crate::cuts::noise).collect();
+    let noise: String = (0..1_000).map(crate::faults::cuts::noise).collect();
     assert_eq!(last(writer, &[&format!("SET {{a}}large {noise}"), "SET {a}mine 1"]), "OK");
     assert_eq!(call(&mut client(&cluster, 2), "CONFIG SET cluster-region eu"), "OK");
     eventually("other clients use the near node", || call(other, "GET {a}mine") == "(nil)");

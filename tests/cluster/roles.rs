@@ -1,11 +1,11 @@
 //! Clients and operators see which node is the primary, and how often that has changed.
 
 use crate::clients::tell;
-use crate::conflicts::await_problem;
+use crate::commands::conflicts::await_problem;
 use crate::nodes::Cluster;
-use crate::overview::{await_overview, get, node_of, status};
 use crate::proxy::Way;
 use crate::support::{eventually, free_port, print, show};
+use crate::tools::overview::{await_overview, get, node_of, status};
 use headcount_client::Reply;
 
 /// Starts nodes of which the first is the primary. The second has further flags.

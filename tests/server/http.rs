@@ -1,6 +1,7 @@
 //! The HTTP server: its paths, who may use them, and the examples in docs/reference/http.md.
 
 mod connections;
+mod dashboard;
 mod expiry;
 mod fractions;
 mod history;

@@ -1,5 +1,8 @@
 //! The server as a process: signals, log file, limit of open files, sockets and health check.
 
+mod service;
+mod stopping;
+
 use crate::support::{self, Kind, Launch, Server, eventually, program, show};
 use headcount_client::{Client, Reply};
 use rustix::process::Signal;

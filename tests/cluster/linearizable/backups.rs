@@ -8,9 +8,9 @@ use redis::Value;
 use tempfile::TempDir;
 
 use super::voters::Voters;
-use crate::backups::try_run;
 use crate::clients::{ask, tell, try_ask};
 use crate::support::{Server, eventually, program};
+use crate::tools::backups::try_run;
 
 /// Runs a subcommand, and returns whether it has succeeded and what it has printed.
 fn run(server: &Server, words: &[&str], input: Stdio, out: Stdio) -> (bool, String) {

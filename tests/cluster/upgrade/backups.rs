@@ -7,9 +7,9 @@ use headcount_needs::needs;
 use tempfile::TempDir;
 
 use super::run;
-use crate::backups::try_run;
 use crate::clients::tell;
 use crate::nodes::Cluster;
+use crate::tools::backups::try_run;
 
 #[needs("release")]
 #[test]

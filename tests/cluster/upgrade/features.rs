@@ -4,12 +4,12 @@ use headcount_needs::needs;
 
 use super::run;
 use crate::clients::{ask, tell, try_ask};
-use crate::conflicts::{await_counts, await_problem, concurrently, replicated};
+use crate::commands::conflicts::{await_counts, await_problem, concurrently, replicated};
+use crate::commands::recording::{await_last, roles};
 use crate::nodes::Cluster;
-use crate::overview::{await_overview, node_of};
 use crate::proxy::Way;
-use crate::recording::{await_last, roles};
 use crate::support::{eventually, patience};
+use crate::tools::overview::{await_overview, node_of};
 use crate::view::await_view;
 
 const OLD: bool = true;

@@ -6,10 +6,10 @@ use headcount_needs::needs;
 use tempfile::TempDir;
 
 use super::run;
-use crate::backups::try_run;
 use crate::clients::{ask, tell};
 use crate::nodes::Cluster;
 use crate::support::{eventually, program};
+use crate::tools::backups::try_run;
 
 #[needs("release-too-old")]
 #[test]

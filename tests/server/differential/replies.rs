@@ -83,7 +83,7 @@ fn normal(command: &Command, reply: &Reply) -> Reply {
             Reply::Array(items.iter().map(|item| normal(command, item)).collect())
         }
         // With a log a HyperLogLog stays sparse for as long as possible.
-        // tests/server/hyperloglog.rs compares the bytes.
+        // tests/server/commands/hyperloglog.rs compares the bytes.
         (_, Reply::Bulk(text)) => match hll::ranks(text) {
             Ok(ranks) => Reply::Bulk(ranks.to_vec()),
             Err(_) => reply.clone(),

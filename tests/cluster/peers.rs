@@ -1,0 +1,7 @@
+//! How nodes find and authenticate each other.
+
+mod discovery;
+mod port;
+mod secret;
+mod stale_names;
+mod tls;

@@ -1,0 +1,4 @@
+//! Linearizable keys. `tests/simulation` runs them under faults.
+
+mod linearizability;
+mod router;

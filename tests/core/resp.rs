@@ -1,0 +1,4 @@
+//! The protocol of clients.
+
+mod replies;
+mod requests;

@@ -1,0 +1,32 @@
+//! Keyspaces, alone or merging what the others drain, without a replication engine.
+
+mod convergence;
+mod deadlines;
+mod folding;
+mod forms;
+mod fractions;
+mod garbage;
+mod key_expiry;
+mod keyspace;
+mod large_copies;
+mod large_deletions;
+mod large_sets;
+mod limit_convergence;
+mod limits;
+mod lists;
+mod loading;
+mod long_strings;
+mod member_expiry;
+mod member_races;
+mod pop_records;
+mod queue_bounds;
+mod recorded_counts;
+mod retries;
+mod running_drains;
+mod script_locks;
+mod sizes;
+mod stepwise_drains;
+mod stream_indexes;
+mod stream_readers;
+mod stress;
+mod sweeps;

@@ -1,0 +1,7 @@
+//! Passwords, permissions, TLS, and clients that misbehave.
+
+mod access;
+mod acl;
+mod certificates;
+mod hostile;
+mod tls;
