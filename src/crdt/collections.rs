@@ -98,7 +98,7 @@ macro_rules! collections {
             /// Whether the external writer `node` has written a live member of any collection.
             pub(super) fn has_external_writes(&self, node: u32) -> bool {
                 let each = [$($(#[$only])* {
-                    <$value>::RULES.takes_external_writes
+                    const { Kind::$kind.rules() }.takes_external_writes
                         && self.$field.as_ref().is_some_and(|it| it.has_external_writes(node))
                 },)*];
                 each.contains(&true)
@@ -106,7 +106,7 @@ macro_rules! collections {
 
             /// Removes from each collection what the external writer of `write` has written.
             pub(super) fn reset_external(&mut self, write: &Write, me: Replica) {
-                $($(#[$only])* if <$value>::RULES.takes_external_writes {
+                $($(#[$only])* if const { Kind::$kind.rules() }.takes_external_writes {
                     self.$field.iter_mut().for_each(|it| it.reset_external(write, me));
                 })*
             }

@@ -188,7 +188,7 @@ impl Counter {
 
     /// Whether a fold has written any cell.
     #[inline]
-    pub(crate) fn is_folded(&self) -> bool {
+    fn is_folded(&self) -> bool {
         self.cells.has_folds() || self.floats.has_folds()
     }
 
@@ -271,13 +271,18 @@ impl Counter {
     /// The part of the counter that the replicas of `node` have written or incremented, without
     /// overlays.
     pub(crate) fn written_by(&self, node: u32) -> Counter {
+        self.writes_of(|replica| replica.node == node)
+    }
+
+    /// As [`Counter::written_by`], for the replicas that `is_kept` accepts.
+    pub(crate) fn writes_of(&self, is_kept: impl Fn(Replica) -> bool) -> Counter {
         let mut part = Counter::default();
-        if self.base.tag().replica.node == node {
+        if is_kept(self.base.tag().replica) {
             part.base = self.base.clone();
         }
         (part.cells, part.floats) = (self.cells.clone(), self.floats.clone());
-        part.cells.retain(|replica, _| replica.node == node);
-        part.floats.retain(|replica, _| replica.node == node);
+        part.cells.retain(|replica, _| is_kept(replica));
+        part.floats.retain(|replica, _| is_kept(replica));
         part.created = part.max_stamp();
         part
     }

@@ -60,7 +60,7 @@ pub use collection::{
     CausalContext, Collection, CollectionDelta, Compact, CountDelta, Counting, Emptied, Expiry,
     FoldSearch, Index, LentSet, MemberCursor, MemberDeadline, MemberRemoval, MemberScan,
     MemberVisitor, MembersView, Mergeable, Merged, Ordered, Packable, Packed, PackedValue,
-    Renewals, ScanBudget, Sequence, SetStripe, Value,
+    Renewals, ScanBudget, Sequence, SetStripe, Structure, Value,
 };
 pub(crate) use collections::InCollections;
 pub use collections::{Collections, MembersDelta};
@@ -101,7 +101,6 @@ pub use string_value::StringValue;
 #[cfg(feature = "trial")]
 pub use trial::Highest;
 pub use types::Kind;
-pub(crate) use types::TypeRules;
 
 use headcount_base::{Replica, Stamp, Tag};
 

@@ -1,15 +1,14 @@
 //! Lists: sequences whose elements have one order on all nodes. Concurrent pushes are all kept, and
 //! a removal affects only elements that its node has seen.
 
-use super::collection::{Index, Packer, Unpacker, Value};
+use super::collection::{Index, Packer, Structure, Unpacker, Value};
 use super::position::{self, ElementId};
 use super::wire::{Decoder, Encoder};
 use super::{Chunked, Collection, Key, MemberDeadline, Ordered, Tombstones, Write};
 use crate::rank_tree::RankTree;
 use crate::{Counting, Mergeable, Packable};
-use either::Either;
 use headcount_base::codec::Malformed;
-use headcount_base::{Name, Stamp, Tag};
+use headcount_base::{Name, Stamp};
 use std::ops::Range;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -169,7 +168,7 @@ impl List {
 }
 
 impl Value for ListElement {
-    const IS_QUEUE: bool = true;
+    const STRUCTURE: Structure = Structure::Sequence;
 
     type Index = ListOrder;
     type Series = ();
@@ -188,7 +187,7 @@ impl Mergeable for ListElement {
     }
 
     /// Drops the element's bytes, because a removed element never comes back.
-    fn drop_value(&mut self) {
+    fn reset(&mut self) {
         self.0 = Box::default();
     }
 
@@ -200,8 +199,6 @@ impl Mergeable for ListElement {
 impl Counting for ListElement {}
 
 impl Packable for ListElement {
-    const IS_SEQUENCE: bool = true;
-
     fn heap_bytes(&self) -> usize {
         self.bytes().len()
     }
@@ -217,14 +214,6 @@ impl Packable for ListElement {
 
     fn unpack(from: &Unpacker<'_>) -> ListElement {
         ListElement(from.reader().rest().into())
-    }
-
-    fn pack_name(name: &[u8], latest: Tag, out: &mut Vec<u8>) {
-        position::shorten(name, latest, out);
-    }
-
-    fn unpack_name(packed: &[u8], latest: impl FnOnce() -> Tag) -> Either<&[u8], Name> {
-        Either::Right(position::restore(packed, latest()))
     }
 
     fn decode(from: &mut Decoder<'_>) -> Result<ListElement, Malformed> {

@@ -2,7 +2,7 @@
 
 use super::collection::{Packer, Value};
 use super::wire::{Decoder, Encoder};
-use super::{Collection, Member, MemberDeadline, Write};
+use super::{Collection, MemberDeadline, Write};
 use crate::{Counting, Mergeable, Packable};
 use headcount_base::codec::Malformed;
 
@@ -17,15 +17,8 @@ impl Set {
 }
 
 impl Value for () {
-    const STAMPS_DEADLINES: bool = true;
-
     type Index = ();
     type Series = ();
-
-    #[inline]
-    fn merge_in_place(set: &mut Set, name: &[u8], theirs: &Member<()>) -> bool {
-        set.merge_renewal(name, theirs).is_some()
-    }
 }
 
 impl Mergeable for () {

@@ -4,6 +4,8 @@
 //! type's [`Value`](super::Value). A type's flag in files and in the peer protocol follows from its
 //! position in the list.
 
+use crate::Structure;
+
 /// Passes the list of collection types to a macro. Each line has the name of the type's field in
 /// [`Collections`](super::Collections), the value of a member, the variant of [`Kind`], and the
 /// name that TYPE replies.
@@ -25,8 +27,8 @@ macro_rules! for_collection_types {
     };
 }
 
-/// How the rest of the server treats the keys of a type. A type states its rules in
-/// [`Value::RULES`](super::Value::RULES), so that no other code has to test for the type.
+/// How the rest of the server treats the keys of a type. The rules follow from the type's
+/// [`Structure`], so that no other code has to test for the type.
 #[derive(Clone, Copy, Debug)]
 pub struct TypeRules {
     /// Whether a key may be evicted when `maxmemory` is reached.
@@ -44,13 +46,33 @@ pub struct TypeRules {
 
 impl TypeRules {
     /// The rules of the types that Redis has.
-    pub(crate) const USUAL: TypeRules = TypeRules {
+    const USUAL: TypeRules = TypeRules {
         is_evictable: true,
         takes_deadline: true,
         announces_expired_members: true,
         has_creation_stamp: true,
         takes_external_writes: true,
     };
+
+    const OF_RESERVATIONS: TypeRules = TypeRules {
+        // A limit that lost its reservations would let too many requests pass.
+        is_evictable: false,
+        // Each reservation expires by itself, and the key with the last of them.
+        takes_deadline: false,
+        // Users do not see the holders as members.
+        announces_expired_members: false,
+        // Each node drops a limit, with its stamp, as soon as all of it has expired there.
+        has_creation_stamp: false,
+        // Redis has no limits.
+        takes_external_writes: false,
+    };
+
+    const fn of(structure: Structure) -> TypeRules {
+        match structure {
+            Structure::Reservations => TypeRules::OF_RESERVATIONS,
+            Structure::Map | Structure::Sequence | Structure::Stream => TypeRules::USUAL,
+        }
+    }
 }
 
 macro_rules! kind {
@@ -80,7 +102,9 @@ macro_rules! kind {
             pub const fn rules(self) -> TypeRules {
                 match self {
                     Kind::String => TypeRules::USUAL,
-                    $($(#[$only])* Kind::$kind => <$value as $crate::Value>::RULES,)*
+                    $($(#[$only])* Kind::$kind => const {
+                        TypeRules::of(<$value as $crate::Value>::STRUCTURE)
+                    },)*
                 }
             }
         }

@@ -4,7 +4,7 @@
 use super::location::MemberLocation;
 use super::member::Member;
 use super::tracking::DeltaTracking;
-use super::{Collection, Index, Tombstone, Value};
+use super::{Collection, Index, Structured, Tombstone, Value};
 use crate::Tombstones;
 use headcount_base::hash::hash_name;
 use headcount_base::{Replica, Stamp};

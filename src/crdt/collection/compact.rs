@@ -1,7 +1,7 @@
 //! A collection in the smaller of its two forms.
 
 use super::counts::BUSY_PACKED_MAX;
-use super::{Collection, MemberDeadline, Merged, Packed, Value};
+use super::{Collection, MemberDeadline, Merged, Packed, Structured, Value};
 use crate::wire::Encoder;
 use crate::{Collections, FullMembers, Kind, Members, MembersDelta, Tombstones, Write};
 use headcount_base::{Replica, SlimBox, Stamp, Tag};

@@ -6,7 +6,7 @@
 use super::dots::{Dot, DotState};
 use super::expiry::Expiry;
 use super::member::Member;
-use super::{Collection, Value};
+use super::{Collection, Structured, Value};
 use crate::Write;
 use crate::deadline::{REACH_MS, SAME_REQUEST_MS};
 use headcount_base::{Stamp, Tag, is_planted};

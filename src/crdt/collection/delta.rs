@@ -14,7 +14,7 @@ use super::renewal::UnsentResets;
 use super::tracking::{DeltaTracking, DotRange};
 use super::unsent::UnsentMembers;
 use super::wire::{CollectionHead, encode_member};
-use super::{Collection, MemberCursor, MemberScan, MemberVisitor, ScanBudget, Value};
+use super::{Collection, MemberCursor, MemberScan, MemberVisitor, ScanBudget, Structured, Value};
 use crate::wire::Encoder;
 use crate::{FullMembers, GcEpoch};
 use either::Either::{Left, Right};

@@ -7,7 +7,7 @@
 
 use super::tracking::DeltaTracking;
 use super::wire::{decode_member, encode_member};
-use super::{Collection, Index, Tombstone, Value};
+use super::{Collection, Index, Structured, Tombstone, Value};
 use crate::wire::{Decoder, Encoder};
 use crate::{Collections, GcEpoch, Kind, Members, Tombstones};
 use headcount_base::codec::Malformed;

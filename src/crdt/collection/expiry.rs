@@ -3,7 +3,7 @@
 //! A dot says when its deadline was set. A write that keeps the deadline repeats that stamp, so it
 //! does not override a command that its node has not seen (docs/design/expiry.md).
 
-use super::Value;
+use super::{Structured, Value};
 use crate::{Tombstones, Write};
 use headcount_base::codec::{Malformed, Reader, put_signed, put_varint};
 use headcount_base::{Replica, Stamp, is_planted};

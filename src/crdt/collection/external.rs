@@ -2,7 +2,7 @@
 
 use super::dots::{Dot, DotState};
 use super::member::Member;
-use super::{Collection, Expiry, MemberDeadline, Value};
+use super::{Collection, Expiry, MemberDeadline, Structured, Value};
 use crate::{ExternalWrite, GcEpoch, Tombstones, Write};
 use headcount_base::{Name, Replica, Stamp};
 
@@ -26,26 +26,26 @@ impl<V: Value> Collection<V> {
         let state = DotState::Live(deadline.after::<V>(write, before, is_new));
         let dot = Dot::new(write.replica(), write.stamp(), state);
         // An external writer's stream entry may arrive late, like a peer's.
-        V::begin_merge(self);
-        if self.tombstones.is_empty() && !self.contains(name) {
-            // The collection has no state of the member, so nothing has to be merged.
-            self.track(write.tombstones);
-            self.begin_dot_range(me);
-            let mut member = Member::default();
-            edit(&mut member.value);
-            member.put(dot);
-            self.add_member_or_tombstone(name, member, write.tombstones.gc_epoch());
-            self.note_change(name);
-        } else {
-            self.edit_external(write, me, name, |part| {
-                if !part.has_live_dot() {
-                    part.value.reset();
-                }
-                edit(&mut part.value);
-                part.put(dot);
-            });
-        }
-        V::end_merge(&mut self.index, &self.series);
+        V::merge_members(self, |all| {
+            if all.tombstones.is_empty() && !all.contains(name) {
+                // The collection has no state of the member, so nothing has to be merged.
+                all.track(write.tombstones);
+                all.begin_dot_range(me);
+                let mut member = Member::default();
+                edit(&mut member.value);
+                member.put(dot);
+                all.add_member_or_tombstone(name, member, write.tombstones.gc_epoch());
+                all.note_change(name);
+            } else {
+                all.edit_external(write, me, name, |part| {
+                    if !part.has_live_dot() {
+                        part.value.reset();
+                    }
+                    edit(&mut part.value);
+                    part.put(dot);
+                });
+            }
+        });
     }
 
     /// Like [`Collection::put_external`], but first removes the member if it has expired, so that
@@ -96,24 +96,18 @@ impl<V: Value> Collection<V> {
         }
     }
 
-    /// Removes an external writer's writes to a member.
+    /// Removes an external writer's writes to a member, and leaves those of other replicas. A
+    /// part of a stream has a single value, whichever replica wrote it, so all of it is removed.
     pub fn remove_external(&mut self, write: &Write, me: Replica, name: &[u8]) {
-        V::remove_external(self, write, me, name);
-    }
-
-    /// Removes a member with the writes of all replicas, if the external writer has written it.
-    pub(crate) fn remove_external_member(&mut self, write: &Write, me: Replica, name: &[u8]) {
-        if self.has_write_by(name, write.replica().node) {
-            self.begin_dot_range(me);
-            self.remove(name, write.tombstones);
-        }
-    }
-
-    /// The default of [`Value::remove_external`], which leaves the writes of other replicas.
-    pub(super) fn remove_external_part(&mut self, write: &Write, me: Replica, name: &[u8]) {
-        match self.expired(name) {
-            Some(_) => self.remove_expired(write, me, name),
-            None => self.edit_external(write, me, name, Member::remove),
+        if V::IS_STREAM {
+            if self.has_write_by(name, write.replica().node) {
+                self.begin_dot_range(me);
+                self.remove(name, write.tombstones);
+            }
+        } else if self.expired(name).is_some() {
+            self.remove_expired(write, me, name);
+        } else {
+            self.edit_external(write, me, name, Member::remove);
         }
     }
 
@@ -177,6 +171,8 @@ impl<V: Value> Member<V> {
     /// The part of the member that the replicas of `node` have written.
     pub(super) fn written_by(&self, node: u32) -> Member<V> {
         let dots = self.dots().iter().filter(|dot| dot.replica.node == node).copied();
-        Member::new(dots.collect(), self.value.written_by(node))
+        let mut value = self.value.clone();
+        value.keep_writes_of(&|writer| writer.node == node);
+        Member::new(dots.collect(), value)
     }
 }

@@ -5,7 +5,7 @@
 
 use super::dots::{Dot, DotState};
 use super::layout::body::{PackedDot, read_stamp};
-use super::{Collection, CollectionDelta, Compact, Expiry, Member, MemberDeadline, Packed};
+use super::{Collection, CollectionDelta, Compact, Expiry, Member, MemberDeadline, Packed, Value};
 use crate::{Tombstones, Write};
 use headcount_base::codec::Reader;
 
@@ -79,11 +79,13 @@ impl Collection<()> {
         self.note_change(name);
         Some(())
     }
+}
 
+impl<V: Value> Collection<V> {
     /// Merges a member whose latest dot is later than all that are known, and whose other dots are
-    /// known.
+    /// known. The value is not merged, so the type must have none.
     #[inline]
-    pub(crate) fn merge_renewal(&mut self, name: &[u8], theirs: &Member<()>) -> Option<()> {
+    pub(super) fn merge_renewal(&mut self, name: &[u8], theirs: &Member<V>) -> Option<()> {
         let new = theirs.renewal().filter(|_| self.reset_vector.is_empty())?;
         self.replace_dot(name, *new, |mine| {
             let is_known = |dot: &Dot| {
@@ -115,7 +117,7 @@ impl Collection<()> {
     }
 }
 
-impl Member<()> {
+impl<V: Value> Member<V> {
     /// The latest dot, if it has set the deadline and all dots are writes.
     #[inline]
     fn renewal(&self) -> Option<&Dot> {

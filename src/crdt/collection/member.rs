@@ -1,7 +1,8 @@
 //! The state of one member of a collection: its dots and its value.
 
-use super::Value;
+use super::counting::is_blank;
 use super::dots::{Dot, Dots};
+use super::{Structured, Value};
 use crate::ReplicaMap;
 use headcount_base::Stamp;
 
@@ -51,7 +52,7 @@ impl<V: Value> Member<V> {
 
     /// Whether the member has no state at all, not even a dead dot.
     pub(crate) fn is_blank(&self) -> bool {
-        self.dots.is_empty() && self.value.is_blank()
+        self.dots.is_empty() && is_blank(&self.value)
     }
 
     /// The number of dead dots, plus one if a part of the value is reset.
@@ -117,9 +118,12 @@ impl<V: Value> Member<V> {
         for theirs in &*other.dots {
             self.merge_dot(theirs);
         }
-        match self.has_live_dot() {
-            true => self.drop_removed_writes(),
-            false => self.value.drop_value(),
+        // A value with increments keeps track of its own removals.
+        if !V::COUNTS {
+            match self.has_live_dot() {
+                true => self.drop_removed_writes(),
+                false => self.value.reset(),
+            }
         }
     }
 
@@ -156,7 +160,7 @@ impl<V: Value> Member<V> {
     /// reset. One command may both reset and write, and a peer must not receive only half of that.
     pub(crate) fn tombstones_to_send(&self) -> Member<V> {
         let part = self.only_tombstones();
-        if part.value.is_blank() && !self.is_recreated() { part } else { self.clone() }
+        if is_blank(&part.value) && !self.is_recreated() { part } else { self.clone() }
     }
 
     /// Drops the dots that a reset vector covers, unless they belong to counted values.

@@ -3,7 +3,7 @@
 use super::layout::table::MemberRef;
 use super::tracking::DeltaTracking;
 use super::wire::encode_member;
-use super::{CausalContext, Collection, Index, MemberScan, Series, Tombstone, Value};
+use super::{CausalContext, Collection, Index, MemberScan, Series, Structured, Tombstone, Value};
 use crate::canonical::hash_tag;
 use crate::wire::Encoder;
 use crate::{
@@ -142,7 +142,7 @@ impl<V: Value> FullMembers for Collection<V> {
     }
 
     fn search_foldable(&self, fold: &Fold, cursor: u64, count: usize) -> FoldSearch {
-        V::search_foldable(self, fold, cursor, count)
+        Collection::search_foldable(self, fold, cursor, count)
     }
 
     fn fold_member(
@@ -151,7 +151,7 @@ impl<V: Value> FullMembers for Collection<V> {
         step: (FoldStep, &Fold),
         tombstones: Tombstones,
     ) -> bool {
-        V::fold_member(self, name, step, tombstones)
+        Collection::fold_member(self, name, step, tombstones)
     }
 
     fn prune_context(&mut self, retired: &RetiredWriters) {

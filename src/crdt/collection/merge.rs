@@ -4,7 +4,7 @@ use super::layout::table::LOADED_AT_ONCE;
 use super::location::NameRef;
 use super::member::Member;
 use super::wire::CollectionHead;
-use super::{Collection, Index, Value};
+use super::{Collection, Index, Structured, Value};
 use crate::{GcEpoch, Tombstones};
 use std::borrow::Cow;
 
@@ -35,15 +35,15 @@ impl<V: Value> Collection<V> {
             self.apply_reset_vector(gc_epoch);
         }
         self.begin_latest_dots(head.members);
-        V::begin_merge(self);
-        let mut ahead = listed.chunks(LOADED_AT_ONCE);
-        for (at, (name, theirs)) in members().enumerate() {
-            if let Some(next) = (at % LOADED_AT_ONCE == 0).then(|| ahead.next()).flatten() {
-                self.members.load_members(next.iter().map(|(name, _)| *name));
+        V::merge_members(self, |all| {
+            let mut ahead = listed.chunks(LOADED_AT_ONCE);
+            for (at, (name, theirs)) in members().enumerate() {
+                if let Some(next) = (at % LOADED_AT_ONCE == 0).then(|| ahead.next()).flatten() {
+                    all.members.load_members(next.iter().map(|(name, _)| *name));
+                }
+                all.merge_member(&name, &theirs, gc_epoch);
             }
-            self.merge_member(&name, &theirs, gc_epoch);
-        }
-        V::end_merge(&mut self.index, &self.series);
+        });
         self.tidy_expiry_queue();
         let is_contiguous = self.tracking.as_mut().is_none_or(|mine| mine.merge_context(head));
         if V::RECORDS_GAPS {
@@ -61,7 +61,8 @@ impl<V: Value> Collection<V> {
         self.note_latest_dots(theirs);
         match V::COUNTS && !self.reset_vector.is_empty() {
             true => self.merge_after_reset(name, theirs, gc_epoch),
-            false if V::merge_in_place(self, name, theirs) => {}
+            false
+                if const { size_of::<V>() == 0 } && self.merge_renewal(name, theirs).is_some() => {}
             false => self.merge_states(name, theirs, gc_epoch),
         }
     }

@@ -46,6 +46,7 @@ mod reset_vector;
 mod retired;
 mod scan;
 mod sequence;
+mod structure;
 mod tombstone_block;
 mod tombstone_map;
 mod tracking;
@@ -73,6 +74,8 @@ pub use retired::FoldSearch;
 pub(crate) use retired::PartFold;
 pub use scan::{CausalContext, MemberCursor, MemberScan, MemberVisitor, ScanBudget};
 pub use sequence::{Ordered, Sequence};
+pub use structure::Structure;
+use structure::Structured;
 pub use value::{Index, Value};
 pub use view::MembersView;
 
@@ -194,6 +197,11 @@ impl<V: Value> Collection<V> {
 
     pub(crate) fn index_mut(&mut self) -> &mut V::Index {
         &mut self.index
+    }
+
+    /// The index, and the series that it describes.
+    pub(crate) fn index_and_series(&mut self) -> (&mut V::Index, &V::Series) {
+        (&mut self.index, &self.series)
     }
 
     /// Every live addition, as the member, the tag and the deadline that it set. Expired members

@@ -4,7 +4,7 @@ use super::layout::packed::{BLOCK_BYTES_MAX, REWRITTEN};
 use super::layout::record;
 use super::packed_deltas::is_changed;
 use super::tracking::DeltaTracking;
-use super::{Collection, Index, Member, Packed, Value};
+use super::{Collection, Index, Member, Packed, Structured, Value};
 use headcount_base::{Replica, Stamp};
 
 /// The estimated average length of a record.

@@ -3,7 +3,7 @@
 use super::packed_conversion::creator_of;
 use super::packed_deltas::is_changed;
 use super::tracking::DotRange;
-use super::{CollectionDelta, Member, Packed, Value};
+use super::{CollectionDelta, Member, Packed, Structured, Value};
 use headcount_base::{Replica, Stamp};
 
 impl<V: Value> Packed<V> {

@@ -3,7 +3,7 @@
 use super::layout::body::PackedDot;
 use super::layout::packed::{BLOCK_BYTES_MAX, Found, ONE_REMOVAL, REMOVALS, REWRITTEN};
 use super::layout::record;
-use super::{MemberDeadline, MemberRemoval, Packed, Sequence, Value};
+use super::{MemberDeadline, MemberRemoval, Packed, Sequence, Structured, Value};
 use crate::{Tombstones, Write};
 use headcount_base::{Replica, Scratch, Stamp};
 

@@ -2,7 +2,7 @@
 
 use super::layout::table::MemberRef;
 use super::location::MemberLocation;
-use super::{Collection, Index, Member, Tombstone, Value};
+use super::{Collection, Index, Member, Structured, Tombstone, Value};
 use crate::Tombstones;
 use headcount_base::Name;
 

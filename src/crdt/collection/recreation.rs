@@ -4,10 +4,11 @@
 //! another node has renewed the member, and too little if another node has more of the expired
 //! value. That other node *amends* the member before it merges the write.
 
+use super::counting::is_blank;
 use super::dots::{Dot, DotState, Dots};
 use super::expiry::Expiry;
 use super::member::Member;
-use super::{Collection, CollectionDelta, Compact, MemberDeadline, Tombstone, Value};
+use super::{Collection, CollectionDelta, Compact, MemberDeadline, Structured, Tombstone, Value};
 use crate::deadline::SAME_REQUEST_MS;
 use crate::{Kind, Tombstones, Write};
 use headcount_base::{Replica, Stamp, is_planted};
@@ -206,7 +207,7 @@ impl<V: Value> Member<V> {
         let removed =
             unseen(Mark::RecreatedUpto).filter(|_| has_recreated).max(unseen(Mark::RemovedUpto));
         let restored = self.value.restored(&theirs.value, removed.unwrap_or_default());
-        (!restored.is_blank()).then(|| Member::new(Dots::default(), restored))
+        (!is_blank(&restored)).then(|| Member::new(Dots::default(), restored))
     }
 
     /// Returns the reset of what was restored in this member while a client of the `other` state
@@ -219,7 +220,7 @@ impl<V: Value> Member<V> {
         let had_original = other.mark(Mark::RemovedAfter) < self.mark(Mark::ExpiredAt);
         let unseen = removed.filter(|_| had_original && removed > self.mark(Mark::RemovedUpto));
         let resets = self.value.unrestored(&other.value, unseen.unwrap_or_default());
-        (!resets.is_blank()).then(|| Member::new(Dots::default(), resets))
+        (!is_blank(&resets)).then(|| Member::new(Dots::default(), resets))
     }
 }
 

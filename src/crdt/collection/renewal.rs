@@ -1,11 +1,11 @@
 //! What a delta leaves out of a member that this node has written again, because peers get it from
 //! other nodes or from an earlier delta (docs/design/replication.md, "What a batch holds").
 
-use super::Value;
 use super::dots::{Dot, Dots};
 use super::member::Member;
 use super::recreation::CREATED_LATER;
 use super::tracking::DotRange;
+use super::{Structured, Value};
 use headcount_base::{Stamp, Tag};
 use std::collections::BTreeSet;
 

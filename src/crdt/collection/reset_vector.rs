@@ -9,7 +9,7 @@ use super::deleted_table::DeletedTable;
 use super::dots::Dot;
 use super::layout::packed::MEMBERS_MAX;
 use super::member::Member;
-use super::{Collection, Series, Value};
+use super::{Collection, Series, Structured, Value};
 use crate::{GcEpoch, ReplicaMap, Tombstones, Write};
 use headcount_base::{Name, Stamp, Tag};
 

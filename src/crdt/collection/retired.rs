@@ -1,10 +1,11 @@
 //! What a collection does with the cells, dots and causal context of retired writers
 //! (docs/design/folding.md).
 
+use super::counting::is_folded;
 use super::dots::Dot;
 use super::layout::packed::REPLICAS_MAX;
 use super::member::Member;
-use super::{Collection, Series, Value};
+use super::{Collection, Series, Structured, Value};
 use crate::{Fold, FoldChange, FoldStep, ReplicaMap, RetiredWriters, Tombstones};
 use headcount_base::{Name, Replica, Stamp};
 use std::collections::BTreeSet;
@@ -25,7 +26,7 @@ pub struct FoldSearch {
 }
 
 /// What a fold changes for a member that describes the series of its collection.
-pub(crate) struct PartFold<V> {
+pub struct PartFold<V> {
     /// The writers whose dots are removed from the member.
     pub(crate) removed: Vec<Replica>,
     /// The member that takes over their counts, and the value to merge into it.
@@ -73,13 +74,11 @@ impl<V: Value> Member<V> {
 }
 
 impl<V: Value> Collection<V> {
-    /// The default of [`Value::search_foldable`].
-    pub(super) fn search_cells_and_dots(
-        &self,
-        fold: &Fold,
-        cursor: u64,
-        count: usize,
-    ) -> FoldSearch {
+    /// Looks for members that a fold changes, among about `count` from a cursor on.
+    pub(super) fn search_foldable(&self, fold: &Fold, cursor: u64, count: usize) -> FoldSearch {
+        if V::IS_STREAM {
+            return self.search_parts(&fold.writers, cursor, count);
+        }
         let can_be_pruned = cursor == 0 && self.pruned_context(&fold.writers).is_some();
         // Resets in live members are collected only once no further ones follow for a while.
         if !V::STAMPS_DEADLINES || self.has_reset_parts() {
@@ -101,25 +100,20 @@ impl<V: Value> Collection<V> {
         FoldSearch { names, cursor, can_be_pruned, is_postponed: false }
     }
 
-    /// Implements [`Value::search_foldable`] for a type whose table describes its series.
-    /// `is_folded` tells whether a fold changes the member with a name.
-    pub(crate) fn search_parts(
-        &self,
-        retired: &RetiredWriters,
-        (cursor, count): (u64, usize),
-        is_folded: impl Fn(&[u8]) -> bool,
-    ) -> FoldSearch {
+    /// As [`Collection::search_foldable`], for a type whose table describes its series.
+    fn search_parts(&self, retired: &RetiredWriters, cursor: u64, count: usize) -> FoldSearch {
         let can_be_pruned = cursor == 0 && self.pruned_context(retired).is_some();
         let (cursor, names) = self.members.scan(cursor, count);
         let mut writers = self.tracking.iter().flat_map(|it| it.seen.tags()).map(|it| it.replica);
         let is_postponed = writers.any(|it| retired.contains(it) && V::has_in_series(self, it));
-        let names = names.into_iter().filter(|it| is_folded(it)).map(Name::from_slice).collect();
+        let is_foldable = |name: &&[u8]| V::fold_of(self, name, retired).is_some();
+        let names = names.into_iter().filter(is_foldable).map(Name::from_slice).collect();
         FoldSearch { names, cursor, is_postponed, can_be_pruned }
     }
 
     /// Folds a member that describes the series. That adds no dot, so a concurrent deletion leaves
     /// nothing.
-    pub(crate) fn fold_part(
+    fn fold_part(
         &mut self,
         name: &[u8],
         PartFold { removed, sum }: PartFold<V>,
@@ -138,13 +132,17 @@ impl<V: Value> Collection<V> {
         self.reset_vector.get(writer).is_some() || self.tombstones.get(name).is_some()
     }
 
-    /// The default of [`Value::fold_member`].
-    pub(super) fn fold_cells_and_dots(
+    /// Takes a step of a fold in a member, and returns whether that has changed it.
+    pub(super) fn fold_member(
         &mut self,
         name: &[u8],
         (step, fold): (FoldStep, &Fold),
         tombstones: Tombstones,
     ) -> bool {
+        if V::IS_STREAM {
+            let change = (step == FoldStep::Commit).then(|| V::fold_of(self, name, &fold.writers));
+            return change.flatten().and_then(|it| self.fold_part(name, it, tombstones)).is_some();
+        }
         let Some(after) = self.live_member(name).and_then(|it| it.folded(step, fold)) else {
             return false;
         };
@@ -161,7 +159,7 @@ impl<V: Value> Collection<V> {
         tombstones: Tombstones,
     ) {
         let is_comparison = matches!(change, FoldChange::SupersedeIfIncluded);
-        for (name, theirs) in newer.live().filter(|(_, it)| is_comparison || it.value.is_folded()) {
+        for (name, theirs) in newer.live().filter(|(_, it)| is_comparison || is_folded(&it.value)) {
             let mine = self.get(&name).unwrap_or_default();
             if is_comparison {
                 self.edit_live(&name, tombstones.gc_epoch(), |it| it.kill_dots_before(&theirs));

@@ -1,7 +1,6 @@
 //! The replication state of a collection: its causal context, and the changes that peers have not
 //! received.
 
-use super::Value;
 use super::dots::Dot;
 use super::gaps::DotGaps;
 use super::layout::table::MemberTable;
@@ -9,6 +8,7 @@ use super::member::Member;
 use super::renewal::{REPEATED_DOTS, UnsentResets};
 use super::unsent::UnsentMembers;
 use super::wire::CollectionHead;
+use super::{Structured, Value};
 use crate::ReplicaMap;
 use crate::wire::{Decoder, Encoder};
 use headcount_base::codec::Malformed;

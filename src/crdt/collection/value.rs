@@ -1,38 +1,20 @@
 //! The rules by which the collections of a type differ from others.
 
-use super::{Collection, Counting, FoldSearch, Member, MemberDeadline, Series};
-use crate::{Fold, FoldStep, InCollections, Key, Tombstones, TypeRules, Write};
+use super::{Collection, Counting, MemberDeadline, PartFold, Series, Structure};
+use crate::{InCollections, Key, RetiredWriters, Write};
 use headcount_base::Replica;
 use std::fmt::Debug;
 
 /// The value of a member of a [`Collection`]: nothing in a set, a counter in a hash.
 ///
 /// [`Mergeable`](super::Mergeable) says how it merges, and [`Packable`](super::Packable) how it is
-/// stored. This trait and [`Counting`] have the rules of its collections.
+/// stored. This trait describes its collections. Only a [`Structure::Stream`] needs the methods
+/// after [`Value::joined`].
 pub trait Value: Counting + InCollections {
-    /// How the rest of the server treats the keys of this type.
-    const RULES: TypeRules = TypeRules::USUAL;
+    /// How members are named, and how they end.
+    const STRUCTURE: Structure = Structure::Map;
 
-    /// Whether clients can change the deadlines of members, so that dots say when they were set.
-    const STAMPS_DEADLINES: bool = false;
-
-    /// Whether an expired member is kept as a tombstone until all peers have confirmed it. That is
-    /// unnecessary if no earlier state of the member can have a later deadline.
-    const LEAVES_TOMBSTONES: bool = true;
-
-    /// Whether members are mostly removed in the order in which they were added, so that a bound
-    /// can replace their tombstones (`bound.rs`).
-    const IS_QUEUE: bool = false;
-
-    /// Whether readers must not pass over members that have not arrived yet, so that the collection
-    /// records the causal gaps which merges leave (`gaps.rs`).
-    const RECORDS_GAPS: bool = false;
-
-    /// Whether nearly all members are removed soon. A node without peers then keeps no tombstones
-    /// even in a large collection, and its log records each removal instead.
-    const LOGS_REMOVALS: bool = false;
-
-    /// The index of the live members by their values.
+    /// The index of the live members by their values, or `()` if the type needs none.
     type Index: Index<Self>;
 
     /// The type's own storage for similar members, or `()` if all members are in the table.
@@ -44,17 +26,12 @@ pub trait Value: Counting + InCollections {
         Collection::joined(key, write, |_, known, all: &mut Self| all.merge(known))
     }
 
-    /// Called before the members of another state are merged one by one.
-    fn begin_merge(_collection: &mut Collection<Self>) {}
-
-    /// Merges a member by a shortcut of the type. Returns false, and changes nothing, if none
-    /// applies.
-    fn merge_in_place(_of: &mut Collection<Self>, _name: &[u8], _theirs: &Member<Self>) -> bool {
-        false
+    /// Calls `merge`, which adds the members of another writer one by one. A type that must know
+    /// which members have arrived together prepares and completes its index around that call.
+    #[inline(always)]
+    fn merge_members(into: &mut Collection<Self>, merge: impl FnOnce(&mut Collection<Self>)) {
+        merge(into);
     }
-
-    /// Called after the members of another state were merged.
-    fn end_merge(_index: &mut Self::Index, _series: &Self::Series) {}
 
     /// Whether a long-lived member may get a new dot, so that a bound can replace the tombstones of
     /// later members (`bound.rs`). A concurrent removal of the renewed member has no effect.
@@ -62,34 +39,19 @@ pub trait Value: Counting + InCollections {
         false
     }
 
-    /// Looks for members that a fold changes, among about `count` from a cursor on.
-    fn search_foldable(
-        of: &Collection<Self>,
-        fold: &Fold,
-        cursor: u64,
-        count: usize,
-    ) -> FoldSearch {
-        of.search_cells_and_dots(fold, cursor, count)
-    }
-
-    /// Takes a step of a fold in a member, and returns whether that has changed it.
-    fn fold_member(
-        of: &mut Collection<Self>,
-        name: &[u8],
-        step: (FoldStep, &Fold),
-        tombstones: Tombstones,
-    ) -> bool {
-        of.fold_cells_and_dots(name, step, tombstones)
+    /// Returns what a fold of the `retired` writers changes for a member of the table, in a type
+    /// whose table describes its series.
+    fn fold_of(
+        _of: &Collection<Self>,
+        _name: &[u8],
+        _retired: &RetiredWriters,
+    ) -> Option<PartFold<Self>> {
+        None
     }
 
     /// Whether the series of a collection has members of a writer, or may have on another node.
     fn has_in_series(_of: &Collection<Self>, _writer: Replica) -> bool {
         false
-    }
-
-    /// Removes a member for the external writer of `write`, as the replica `me`.
-    fn remove_external(of: &mut Collection<Self>, write: &Write, me: Replica, name: &[u8]) {
-        of.remove_external_part(write, me, name);
     }
 }
 
@@ -119,8 +81,7 @@ pub trait Index<V>: Clone + Debug + Default + Send + Sync {
     /// Removes a member that was added with this value.
     fn remove_member(&mut self, name: &[u8], value: &V);
 
-    /// Adds the deadline of a new member. It is called only for types that do not set
-    /// [`Value::LEAVES_TOMBSTONES`].
+    /// Adds the deadline of a new member. It is called only for [`Structure::Reservations`].
     fn add_deadline(&mut self, _at_ms: u64) {}
 
     /// Removes a deadline that [`Index::add_deadline`] has added.

@@ -4,7 +4,7 @@ use super::dots::{Dot, DotState};
 use super::encoded_members::{EncodedMembers, LONG_DELTA};
 use super::member::Member;
 use super::tracking::DotRange;
-use super::{Collection, CollectionDelta, CountDelta, Expiry, Value};
+use super::{Collection, CollectionDelta, CountDelta, Expiry, Structured, Value};
 use crate::ReplicaMap;
 use crate::wire::{Decoder, Encoder, flag_if};
 use headcount_base::codec::Malformed;

@@ -2,7 +2,7 @@
 
 use super::dots::{Dot, DotState, Dots};
 use super::member::Member;
-use super::{Collection, MemberDeadline, Series, Tombstone, Value};
+use super::{Collection, MemberDeadline, Series, Structured, Tombstone, Value};
 use crate::{ReplicaMap, Tombstones, Write};
 
 impl<V: Value> Collection<V> {

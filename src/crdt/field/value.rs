@@ -17,9 +17,25 @@ const PACKED_BYTES_MAX: usize = 1 << 10;
 /// The length from which a new deadline is sent without the value.
 const LONG_BYTES: usize = 64;
 
-impl Value for Field {
-    const STAMPS_DEADLINES: bool = true;
+impl Field {
+    /// Whether no replica has written the value.
+    pub(super) fn is_blank(&self) -> bool {
+        self.0 == FieldForm::Nothing
+    }
 
+    /// The increments of the replica `me` alone.
+    pub fn own(&self, me: Replica) -> LocalContribution {
+        match &self.0 {
+            FieldForm::Count { replica, cell, .. } if *replica == me => {
+                cell.to_cell().contribution()
+            }
+            FieldForm::Whole(counter) => counter.own(me),
+            _ => LocalContribution::default(),
+        }
+    }
+}
+
+impl Value for Field {
     type Index = ();
     type Series = ();
 
@@ -32,18 +48,6 @@ impl Value for Field {
 }
 
 impl Mergeable for Field {
-    fn has_value(&self) -> bool {
-        match &self.0 {
-            FieldForm::Nothing | FieldForm::Reset { .. } => false,
-            FieldForm::Written { .. } | FieldForm::Count { .. } => true,
-            FieldForm::Whole(counter) => counter.has_value(),
-        }
-    }
-
-    fn is_blank(&self) -> bool {
-        self.0 == FieldForm::Nothing
-    }
-
     fn reset(&mut self) {
         match &self.0 {
             FieldForm::Nothing | FieldForm::Reset { .. } => {}
@@ -66,32 +70,6 @@ impl Mergeable for Field {
                 FieldForm::Whole(theirs) => counter.merge(theirs),
                 _ => counter.merge(&other.to_counter()),
             });
-        }
-    }
-
-    fn collect(&mut self) {
-        if !self.has_value() {
-            self.0 = FieldForm::Nothing;
-        } else if let FieldForm::Whole(_) = self.0 {
-            self.with(Counter::collect);
-        }
-    }
-
-    fn tombstones_hash(&self) -> u64 {
-        match &self.0 {
-            FieldForm::Nothing | FieldForm::Written { .. } | FieldForm::Count { .. } => 0,
-            FieldForm::Reset { .. } => self.to_counter().tombstones_hash(),
-            FieldForm::Whole(counter) => counter.tombstones_hash(),
-        }
-    }
-
-    fn only_tombstones(&self) -> Field {
-        match &self.0 {
-            FieldForm::Nothing | FieldForm::Written { .. } | FieldForm::Count { .. } => {
-                Field::default()
-            }
-            FieldForm::Reset { .. } => self.clone(),
-            FieldForm::Whole(counter) => Field::of_counter(counter.only_tombstones()),
         }
     }
 
@@ -122,13 +100,47 @@ impl Mergeable for Field {
         }
     }
 
-    fn written_by(&self, node: u32) -> Field {
-        Field::of_counter(self.to_counter().written_by(node))
+    fn keep_writes_of(&mut self, is_kept: &dyn Fn(Replica) -> bool) {
+        *self = Field::of_counter(self.to_counter().writes_of(is_kept));
     }
 }
 
 impl Counting for Field {
     const COUNTS: bool = true;
+
+    fn has_value(&self) -> bool {
+        match &self.0 {
+            FieldForm::Nothing | FieldForm::Reset { .. } => false,
+            FieldForm::Written { .. } | FieldForm::Count { .. } => true,
+            FieldForm::Whole(counter) => counter.has_value(),
+        }
+    }
+
+    fn collect(&mut self) {
+        if !self.has_value() {
+            self.0 = FieldForm::Nothing;
+        } else if let FieldForm::Whole(_) = self.0 {
+            self.with(Counter::collect);
+        }
+    }
+
+    fn tombstones_hash(&self) -> u64 {
+        match &self.0 {
+            FieldForm::Nothing | FieldForm::Written { .. } | FieldForm::Count { .. } => 0,
+            FieldForm::Reset { .. } => self.to_counter().tombstones_hash(),
+            FieldForm::Whole(counter) => counter.tombstones_hash(),
+        }
+    }
+
+    fn only_tombstones(&self) -> Field {
+        match &self.0 {
+            FieldForm::Nothing | FieldForm::Written { .. } | FieldForm::Count { .. } => {
+                Field::default()
+            }
+            FieldForm::Reset { .. } => self.clone(),
+            FieldForm::Whole(counter) => Field::of_counter(counter.only_tombstones()),
+        }
+    }
 
     fn ages(&self) -> Option<Ages> {
         let (oldest, created, has_base) = match &self.0 {
@@ -163,27 +175,9 @@ impl Counting for Field {
         Field::of_counter(self.to_counter().unrestored(&theirs.to_counter(), upto))
     }
 
-    fn is_folded(&self) -> bool {
-        match &self.0 {
-            FieldForm::Count { replica, .. } => replica.is_for_folds(),
-            FieldForm::Whole(counter) => counter.is_folded(),
-            _ => false,
-        }
-    }
-
     fn fold_change(&self, change: FoldChange<'_>, other: &Field) -> Option<Field> {
         matches!(self.0, FieldForm::Count { .. } | FieldForm::Whole(_)).then_some(())?;
         self.to_counter().fold_change(change, &other.to_counter()).map(Field::of_counter)
-    }
-
-    fn own(&self, me: Replica) -> LocalContribution {
-        match &self.0 {
-            FieldForm::Count { replica, cell, .. } if *replica == me => {
-                cell.to_cell().contribution()
-            }
-            FieldForm::Whole(counter) => counter.own(me),
-            _ => LocalContribution::default(),
-        }
     }
 
     fn exceeds(&self, me: Replica, known: Option<&Field>) -> bool {

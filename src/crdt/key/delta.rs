@@ -1,7 +1,7 @@
 //! Deltas: parts of a key's state, which peers merge into theirs.
 
 use super::Key;
-use crate::{Collections, Counter, Counting, Field, Hash, Incarnation, LocalContribution, Members};
+use crate::{Collections, Counter, Field, Hash, Incarnation, LocalContribution, Members};
 use crate::{MemberCursor, MemberScan, MemberVisitor, ScanBudget};
 use headcount_base::Replica;
 

@@ -7,7 +7,7 @@ use super::index::LimitIndex;
 use crate::canonical::hash_tag;
 use crate::wire::{Decoder, Encoder};
 use crate::{Counting, Mergeable, Packable};
-use crate::{Key, MemberDeadline, PackedValue, Packer, TypeRules, Unpacker, Value, Write};
+use crate::{Key, MemberDeadline, PackedValue, Packer, Structure, Unpacker, Value, Write};
 use headcount_base::codec::Malformed;
 use headcount_base::limit::Reservation;
 use headcount_base::{Stamp, Tag};
@@ -145,20 +145,7 @@ fn join_earliest(buckets: &[u8]) -> Vec<u8> {
 }
 
 impl Value for HeldAmounts {
-    const RULES: TypeRules = TypeRules {
-        // A limit that lost its reservations would let too many requests pass.
-        is_evictable: false,
-        // Each reservation expires by itself, and the key with the last of them.
-        takes_deadline: false,
-        // Users do not see the holders as members.
-        announces_expired_members: false,
-        // Each node drops a limit, with its stamp, as soon as all of it has expired there.
-        has_creation_stamp: false,
-        // Redis has no limits.
-        takes_external_writes: false,
-    };
-
-    const LEAVES_TOMBSTONES: bool = false;
+    const STRUCTURE: Structure = Structure::Reservations;
 
     type Index = LimitIndex;
     type Series = ();
@@ -195,10 +182,6 @@ impl Value for HeldAmounts {
 }
 
 impl Mergeable for HeldAmounts {
-    fn is_blank(&self) -> bool {
-        *self == HeldAmounts::default()
-    }
-
     /// Resets the observed reservations. A window keeps the reset amounts, because its replica may
     /// be adding to the same buckets. A named holder keeps its tag, so that no earlier write wins
     /// again.
@@ -213,13 +196,29 @@ impl Mergeable for HeldAmounts {
     }
 
     fn merge(&mut self, other: &HeldAmounts) {
-        if other.tag > self.tag || self.is_blank() {
+        if other.tag > self.tag || *self == HeldAmounts::default() {
             let earlier = std::mem::replace(self, other.clone());
             self.merge_resets(&earlier);
         } else {
             self.merge_resets(other);
         }
     }
+
+    fn digest(&self, seed: u64) -> u64 {
+        let mut hash = Xxh3Default::new();
+        hash.update(&seed.to_le_bytes());
+        hash_tag(&mut hash, self.tag);
+        hash.update(&self.buckets);
+        hash.digest()
+    }
+
+    fn max_stamp(&self) -> Stamp {
+        self.tag.stamp
+    }
+}
+
+impl Counting for HeldAmounts {
+    const COUNTS: bool = true;
 
     /// Returns only the reset parts. A window is returned without a tag, so that no merge takes it
     /// for a complete state.
@@ -240,28 +239,9 @@ impl Mergeable for HeldAmounts {
             buckets: put_buckets(&reset).into(),
         }
     }
-
-    fn digest(&self, seed: u64) -> u64 {
-        let mut hash = Xxh3Default::new();
-        hash.update(&seed.to_le_bytes());
-        hash_tag(&mut hash, self.tag);
-        hash.update(&self.buckets);
-        hash.digest()
-    }
-
-    fn max_stamp(&self) -> Stamp {
-        self.tag.stamp
-    }
-}
-
-impl Counting for HeldAmounts {
-    const COUNTS: bool = true;
 }
 
 impl Packable for HeldAmounts {
-    // The window of a busy limit has 65 buckets of four bytes or more.
-    const PACKS_LONG_MEMBERS: bool = true;
-
     fn heap_bytes(&self) -> usize {
         self.buckets.len()
     }

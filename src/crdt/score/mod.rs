@@ -12,7 +12,7 @@ mod value;
 mod view;
 mod wire;
 
-use super::{Mergeable, ReplicaMap};
+use super::ReplicaMap;
 use headcount_base::{Replica, Stamp, Tag};
 pub(crate) use order::ScoreOrder;
 pub use share::ScoreRule;
@@ -123,7 +123,7 @@ impl Score {
         }
     }
 
-    /// Whether [`Mergeable::collect`] could drop anything.
+    /// Whether [`Counting::collect`](crate::Counting::collect) could drop anything.
     pub(crate) fn has_tombstones(&self) -> bool {
         match &self.0 {
             ScoreForm::Written { .. } | ScoreForm::Counted { .. } => false,

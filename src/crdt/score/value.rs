@@ -14,9 +14,23 @@ use headcount_base::{Replica, Stamp, Tag};
 /// A sorted set: members with scores, in the order of their scores.
 pub type SortedSet = Collection<Score>;
 
-impl Value for Score {
-    const STAMPS_DEADLINES: bool = true;
+impl Score {
+    /// Whether no replica has written the value.
+    pub(super) fn is_blank(&self) -> bool {
+        matches!(&self.0, ScoreForm::Shared(shares) if shares.is_empty())
+    }
 
+    /// The increments of the replica `me` alone.
+    pub fn own(&self, me: Replica) -> LocalContribution {
+        let cell = self.shares(|shares| shares.get(me).map(|share| share.cell));
+        let score = cell.filter(ScoreCell::exists).map(|ScoreCell { opened, seq, sum, .. }| {
+            Box::new(LocalScore { opened, seq, sum: sum.bits() })
+        });
+        LocalContribution { score, ..LocalContribution::default() }
+    }
+}
+
+impl Value for Score {
     type Index = ScoreOrder;
     type Series = ();
 
@@ -28,20 +42,8 @@ impl Value for Score {
 }
 
 impl Mergeable for Score {
-    fn has_value(&self) -> bool {
-        self.get().is_some()
-    }
-
-    fn is_blank(&self) -> bool {
-        matches!(&self.0, ScoreForm::Shared(shares) if shares.is_empty())
-    }
-
     fn reset(&mut self) {
         self.change(|shares| shares.values_mut().for_each(ScoreShare::reset));
-    }
-
-    fn reset_expired(&mut self, at: Stamp) {
-        self.change(|shares| shares.values_mut().for_each(|share| share.reset_before(at)));
     }
 
     fn merge(&mut self, other: &Score) {
@@ -54,6 +56,37 @@ impl Mergeable for Score {
                 retired::reset_void_proposals(mine);
             }
         });
+    }
+
+    fn digest(&self, seed: u64) -> u64 {
+        let living = |share: &ScoreShare| {
+            let mut share = *share;
+            share.collect().then_some(share)
+        };
+        self.digest_of(seed, living)
+    }
+
+    fn max_stamp(&self) -> Stamp {
+        let stamps = |shares: &ReplicaMap<ScoreShare>| {
+            shares.iter().map(|(_, share)| share.max_stamp()).max()
+        };
+        self.shares(stamps).unwrap_or_default()
+    }
+
+    fn keep_writes_of(&mut self, is_kept: &dyn Fn(Replica) -> bool) {
+        self.change(|shares| shares.retain(|replica, _| is_kept(replica)));
+    }
+}
+
+impl Counting for Score {
+    const COUNTS: bool = true;
+
+    fn has_value(&self) -> bool {
+        self.get().is_some()
+    }
+
+    fn reset_expired(&mut self, at: Stamp) {
+        self.change(|shares| shares.values_mut().for_each(|share| share.reset_before(at)));
     }
 
     fn collect(&mut self) {
@@ -77,31 +110,6 @@ impl Mergeable for Score {
         let dead = shares.iter().map(|(replica, share)| (replica, share.tombstone()));
         Score::of(dead.filter(|(_, dead)| *dead != ScoreShare::default()).collect())
     }
-
-    fn digest(&self, seed: u64) -> u64 {
-        let living = |share: &ScoreShare| {
-            let mut share = *share;
-            share.collect().then_some(share)
-        };
-        self.digest_of(seed, living)
-    }
-
-    fn max_stamp(&self) -> Stamp {
-        let stamps = |shares: &ReplicaMap<ScoreShare>| {
-            shares.iter().map(|(_, share)| share.max_stamp()).max()
-        };
-        self.shares(stamps).unwrap_or_default()
-    }
-
-    fn written_by(&self, node: u32) -> Score {
-        let mut part = self.clone();
-        part.change(|shares| shares.retain(|replica, _| replica.node == node));
-        part
-    }
-}
-
-impl Counting for Score {
-    const COUNTS: bool = true;
 
     fn ages(&self) -> Option<Ages> {
         self.shares(restored::ages)
@@ -134,20 +142,8 @@ impl Counting for Score {
         self.shares(|mine| theirs.shares(|theirs| restored::unrestored(mine, theirs, upto)))
     }
 
-    fn is_folded(&self) -> bool {
-        self.shares(ReplicaMap::has_folds)
-    }
-
     fn fold_change(&self, change: FoldChange<'_>, other: &Score) -> Option<Score> {
         retired::change_of(self, change, other)
-    }
-
-    fn own(&self, me: Replica) -> LocalContribution {
-        let cell = self.shares(|shares| shares.get(me).map(|share| share.cell));
-        let score = cell.filter(ScoreCell::exists).map(|ScoreCell { opened, seq, sum, .. }| {
-            Box::new(LocalScore { opened, seq, sum: sum.bits() })
-        });
-        LocalContribution { score, ..LocalContribution::default() }
     }
 
     fn exceeds(&self, me: Replica, known: Option<&Score>) -> bool {

@@ -3,7 +3,7 @@
 use super::{PartKind, Stream, StreamEntries, StreamOrder};
 use crate::wire::{Decoder, Encoder};
 use crate::{Counting, Mergeable, Packable};
-use crate::{Fold, FoldSearch, FoldStep, Packer, Tombstones, Unpacker, Value, Write};
+use crate::{Packer, PartFold, RetiredWriters, Structure, Tombstones, Unpacker, Value, Write};
 use headcount_base::codec::Malformed;
 use headcount_base::{Replica, Stamp, Tag};
 use smallvec::SmallVec;
@@ -79,45 +79,29 @@ const WITH_LATEST_TAG: u8 = 0;
 const WITH_TAG: u8 = 1;
 
 impl Value for StreamPart {
-    const IS_QUEUE: bool = true;
-    const RECORDS_GAPS: bool = true;
-    const LOGS_REMOVALS: bool = true;
+    const STRUCTURE: Structure = Structure::Stream;
 
     type Index = StreamOrder;
     type Series = StreamEntries;
 
-    fn begin_merge(stream: &mut Stream) {
+    fn merge_members(stream: &mut Stream, merge: impl FnOnce(&mut Stream)) {
         let highest = stream.last_id();
         stream.index_mut().begin_merge(highest);
-    }
-
-    fn end_merge(index: &mut StreamOrder, entries: &StreamEntries) {
+        merge(stream);
+        let (index, entries) = stream.index_and_series();
         index.end_merge(entries);
     }
 
-    fn search_foldable(stream: &Stream, fold: &Fold, cursor: u64, count: usize) -> FoldSearch {
-        let retired = &fold.writers;
-        stream
-            .search_parts(retired, (cursor, count), |name| stream.fold_of(name, retired).is_some())
-    }
-
-    fn fold_member(
-        stream: &mut Stream,
+    fn fold_of(
+        stream: &Stream,
         name: &[u8],
-        (step, fold): (FoldStep, &Fold),
-        tombstones: Tombstones,
-    ) -> bool {
-        let change = (step == FoldStep::Commit).then(|| stream.fold_of(name, &fold.writers));
-        change.flatten().is_some_and(|it| stream.fold_part(name, it, tombstones).is_some())
+        retired: &RetiredWriters,
+    ) -> Option<PartFold<StreamPart>> {
+        stream.fold_of(name, retired)
     }
 
     fn has_in_series(stream: &Stream, writer: Replica) -> bool {
         stream.has_entries_of(writer)
-    }
-
-    /// A part has a single value, whichever replica wrote it, so it is removed as a whole.
-    fn remove_external(stream: &mut Stream, write: &Write, me: Replica, name: &[u8]) {
-        stream.remove_external_member(write, me, name);
     }
 
     /// All parts are long-lived and may be renewed, except entries, pending entries and tokens.
@@ -136,7 +120,7 @@ impl Mergeable for StreamPart {
         self.writes.retain(|written| is_kept(written.tag.replica));
     }
 
-    fn drop_value(&mut self) {
+    fn reset(&mut self) {
         *self = StreamPart::default();
     }
 
@@ -154,21 +138,11 @@ impl Mergeable for StreamPart {
     fn max_stamp(&self) -> Stamp {
         self.tag().stamp
     }
-
-    fn written_by(&self, node: u32) -> StreamPart {
-        let mut part = self.clone();
-        part.keep_writes_of(&|writer| writer.node == node);
-        part
-    }
 }
 
 impl Counting for StreamPart {}
 
 impl Packable for StreamPart {
-    /// Most commands read the ends of a stream and its ledger, which the full form finds faster.
-    /// From this size on, that form takes little more memory.
-    const PACKED_MAX: usize = 32;
-
     fn heap_bytes(&self) -> usize {
         let bodies: usize = self.writes.iter().map(|written| written.body.len()).sum();
         let spilled = if self.writes.spilled() { self.writes.capacity() } else { 0 };

@@ -21,7 +21,7 @@ use headcount_base::decimal::Decimal;
 use headcount_base::derived_key::Derived;
 use headcount_base::{Name, Replica, Stamp, Tag};
 use headcount_config::Zone;
-use headcount_crdt::{Counting, Field, Key, LocalContribution, LocalFloat, MemberDeadline, Score};
+use headcount_crdt::{Field, Key, LocalContribution, LocalFloat, MemberDeadline, Score};
 use smallvec::SmallVec;
 use xxhash_rust::xxh3::xxh3_64;
 

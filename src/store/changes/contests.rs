@@ -55,7 +55,8 @@ impl Contests<'_> {
         let entries = streams.flat_map(|stream| stream.entries_in(EntryId::MIN..=EntryId::MAX));
         let shared = entries.filter(|entry| {
             let all = entry.part();
-            let own = all.written_by(self.keyspace.me().node);
+            let mut own = all.clone();
+            own.keep_writes_of(&|writer| writer.node == self.keyspace.me().node);
             own != StreamPart::default() && own != all
         });
         for entry in shared.take(RING_CLAIMS) {

@@ -13,10 +13,10 @@
 //! first replica wrote the member when it created the collection.
 
 use super::value::{PackedValue, Packer, Unpacker};
-use crate::collection::Value;
 use crate::collection::dots::{Dot, DotState};
 use crate::collection::expiry::{self, Expiry};
 use crate::collection::member::Member;
+use crate::collection::{Structured, Value};
 use headcount_base::codec::{Reader, put_varint};
 use headcount_base::{Replica, Stamp, Tag};
 use smallvec::SmallVec;

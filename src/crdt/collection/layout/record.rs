@@ -4,12 +4,13 @@
 //! |---|---|
 //! | 1, or 4 | length of what follows: one byte, or [`LONG`] and three bytes |
 //! | 1 or 4 | length of the name, and the flag [`BARE`] |
-//! | | the name, which [`pack_name`](crate::Packable::pack_name) may have shortened |
+//! | | the name, which [`position::shorten`] has shortened in a sequence |
 //! | | the dots and the value ([`body`]) |
 
 use super::body::{self, PackedDot, PackedHeader, RecordBody, tag_of};
-use crate::collection::Value;
 use crate::collection::member::Member;
+use crate::collection::{Structured, Value};
+use crate::position;
 use either::Either;
 use headcount_base::{Name, Stamp};
 use std::ops::Range;
@@ -19,7 +20,7 @@ pub(in crate::collection) const LONG: u8 = u8::MAX;
 /// The flag in the length of a short name that says that the record leaves out its only dot: the
 /// first replica wrote the member when it created the collection.
 const BARE: u8 = 0x80;
-/// The maximum length of a record of a type that sets `Packable::PACKS_LONG_MEMBERS`.
+/// The maximum length of a record of a type that packs long members.
 const LONG_MAX: usize = 15 << 20;
 /// The maximum length of a name in a record.
 const NAME_MAX: usize = 1 << 10;
@@ -88,9 +89,13 @@ impl<'a> PackedRecord<'a> {
         is_alike && known == name
     }
 
-    /// The member's name, with the parts restored that `Packable::pack_name` has left out.
+    /// The member's name, with the parts restored that [`position::shorten`] has left out.
     pub(crate) fn full_name<V: Value>(&self, header: &PackedHeader) -> Either<&'a [u8], Name> {
-        V::unpack_name(self.name(), || self.body().latest(header))
+        if V::IS_SEQUENCE {
+            Either::Right(position::restore(self.name(), self.body().latest(header)))
+        } else {
+            Either::Left(self.name())
+        }
     }
 
     pub(crate) fn member<V: Value>(&self, header: &PackedHeader) -> Member<V> {
@@ -129,7 +134,7 @@ impl<'a> Iterator for PackedRecords<'a> {
 
 impl ExactSizeIterator for PackedRecords<'_> {}
 
-/// Appends a record to a packed collection. `name` is already packed by `Packable::pack_name`,
+/// Appends a record to a packed collection. `name` is already shortened, if it is a position,
 /// and `body` appends the body. Returns `None` if `body` does or if the record is too long. The
 /// caller must then discard the appended bytes.
 pub(in crate::collection) fn append_with<V: Value, R>(
@@ -147,7 +152,13 @@ pub(in crate::collection) fn append<V: Value>(
     member: &Member<V>,
     header: &PackedHeader,
 ) -> Option<()> {
-    let pack_name = |out: &mut Vec<u8>| V::pack_name(name, tag_of(member.dots()), out);
+    let pack_name = |out: &mut Vec<u8>| {
+        if V::IS_SEQUENCE {
+            position::shorten(name, tag_of(member.dots()), out);
+        } else {
+            out.extend_from_slice(name);
+        }
+    };
     append_up_to(max_len::<V>(), out, name, pack_name, |out| body::append(out, member, header))
 }
 

@@ -15,7 +15,7 @@
 
 use super::super::body::PackedHeader;
 use super::{DEADLINES, FLAGS, Packed};
-use crate::collection::Value;
+use crate::collection::{Structured, Value};
 use headcount_base::{Replica, ReplicaIndex, SlimBytes, Stamp, Tag};
 use smallvec::SmallVec;
 use std::marker::PhantomData;

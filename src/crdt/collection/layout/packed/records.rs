@@ -5,7 +5,7 @@ use super::super::body::RecordBody;
 use super::super::body::{PackedDot, PackedHeader};
 use super::super::record::{self, PackedRecord, PackedRecords};
 use super::{BLOCK_BYTES_MAX, MEMBERS, Packed, SPARE};
-use crate::collection::{Member, Value};
+use crate::collection::{Member, Structured, Value};
 use headcount_base::{Scratch, Tag};
 use std::cmp::Ordering;
 use std::ops::Range;

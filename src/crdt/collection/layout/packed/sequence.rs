@@ -4,6 +4,7 @@ use super::super::body::PackedDot;
 use super::super::record;
 use super::{MEMBERS, Packed};
 use crate::collection::{Member, Ordered, Value};
+use crate::position;
 use headcount_base::{Name, Replica, Scratch, SlimBytes, Stamp, Tag};
 use std::marker::PhantomData;
 use std::ops::Range;
@@ -41,7 +42,7 @@ impl<V: Value> Packed<V> {
     ) -> bool {
         let Some(by) = self.index_of(tag.replica) else { return false };
         let mut short = Vec::new();
-        V::pack_name(name, tag, &mut short);
+        position::shorten(name, tag, &mut short);
         let dot = PackedDot { by: by as u16, stamp: tag.stamp, expiry: crate::Expiry::NONE };
         let Some(record) = self.simple_record(&short, dot, bytes) else { return false };
         let next = (index < self.len()).then(|| self.span_of(index)).flatten();
@@ -50,7 +51,7 @@ impl<V: Value> Packed<V> {
     }
 
     /// The record of a member with a single dot and a value of kind 0; `None` if it is too long.
-    /// `name` is already packed by [`Packable::pack_name`](crate::Packable::pack_name).
+    /// `name` is already shortened by [`position::shorten`].
     fn simple_record(&self, name: &[u8], dot: PackedDot, bytes: &[u8]) -> Option<Scratch> {
         let mut record = Scratch::new();
         record::append_with::<V, _>(&mut record, name, |out| {
