@@ -1,13 +1,13 @@
 //! Enforces the layers of ARCHITECTURE.md, and the limits that keep files small and `unsafe` rare.
 
-mod imports;
+mod outline;
 mod rules;
 mod snippets;
-mod source;
 
 use rules::{File, Inside};
 use std::fs;
 use std::path::Path;
+use std::sync::LazyLock;
 
 /// The crates that have only state and functions: no tokio, I/O, clock, randomness or locks.
 const PURE: &[&str] = &["base", "config", "resp", "rdb", "crdt", "paxos", "acl"];
@@ -64,24 +64,27 @@ const INSIDES: &[Inside] = &[
 const UNSAFE: &[&str] =
     &["base/slim.rs", "log/mapped.rs", "script/stack.rs", "store/allocator.rs", "system/macos.rs"];
 
+/// The tests share these files, so that each is parsed once.
+static SOURCES: LazyLock<Vec<File>> = LazyLock::new(|| files("src"));
+
 const FILE_LINES_MAX: usize = 500;
 const FUNCTION_LINES_MAX: usize = 60;
 
 #[test]
 fn files_import_from_lower_layers_only() {
-    holds(&rules::wrong_imports(INSIDES, &files("src")));
+    holds(&rules::wrong_imports(INSIDES, &SOURCES));
 }
 
 #[test]
 fn every_folder_has_its_layer() {
     for inside in INSIDES {
-        holds(&rules::unplaced_inside(inside, &files("src")));
+        holds(&rules::unplaced_inside(inside, &SOURCES));
     }
 }
 
 #[test]
 fn pure_crates_know_no_clock_and_no_world() {
-    holds(&rules::impurities(PURE, &files("src")));
+    holds(&rules::impurities(PURE, &SOURCES));
 }
 
 /// The engine's lock is held while the store is drained, and simulators run both.
@@ -91,7 +94,7 @@ fn the_store_and_replication_read_no_clock_and_do_not_sleep() {
         (path.starts_with("store/") || path.starts_with("replication/"))
             && path != "store/locks/overrun.rs"
     };
-    for file in files("src").iter().filter(|file| is_checked(&file.path)) {
+    for file in SOURCES.iter().filter(|file| is_checked(&file.path)) {
         let code = file.text.split("#[cfg(test)]\nmod ").next().unwrap_or_default();
         let found = ["Instant", "SystemTime", "sleep("].map(|word| code.contains(word));
         assert_eq!(found, [false; 3], "src/{}", file.path);
@@ -101,32 +104,32 @@ fn the_store_and_replication_read_no_clock_and_do_not_sleep() {
 #[test]
 fn layouts_know_nothing_of_writes_and_merges() {
     let names = ["Collection", "CollectionDelta", "Compact", "Write", "Tombstones", "merge"];
-    holds(&uses_of(&names, "src/crdt/collection/layout"));
+    holds(&uses_of(&names, "crdt/collection/layout/"));
 }
 
 #[test]
 fn commands_know_no_layout() {
-    for folder in ["src/store/access", "src/command"] {
+    for folder in ["store/access/", "command/"] {
         holds(&uses_of(&["Packed", "Chunked", "LongList", "MemberTable"], folder));
     }
 }
 
 #[test]
 fn unsafe_code_stands_where_it_is_allowed() {
-    holds(&rules::unsafe_code(UNSAFE, &files("src")));
+    holds(&rules::unsafe_code(UNSAFE, &SOURCES));
 }
 
 /// `.ci/soak macos` finds all that does not compile there, but takes minutes.
 #[test]
 fn only_one_crate_depends_on_the_system() {
-    holds(&rules::system_dependencies("system/", &files("src")));
+    holds(&rules::system_dependencies("system/", &SOURCES));
 }
 
 /// With `cfg!` the compiler and Clippy see both branches, so a debug build checks the code of a
 /// release too.
 #[test]
 fn no_code_is_compiled_only_with_or_without_debug_assertions() {
-    for file in files("src") {
+    for file in SOURCES.iter() {
         let rest = file.text.replace("cfg!(debug_assertions)", "");
         assert!(
             !rest.contains("debug_assertions"),
@@ -147,7 +150,7 @@ fn files_are_short() {
 #[test]
 fn shared_code_is_in_a_crate_and_not_included_by_its_path() {
     for folder in ["src", "tests", "benches"] {
-        for File { path, text } in files(folder) {
+        for File { path, text, .. } in files(folder) {
             let includes = text.lines().any(|line| line.trim_start().starts_with("#[path"));
             assert!(!includes, "{folder}/{path}: move the module to a crate such as tests/testkit");
         }
@@ -156,7 +159,7 @@ fn shared_code_is_in_a_crate_and_not_included_by_its_path() {
 
 #[test]
 fn functions_are_short() {
-    holds(&rules::long_functions(FUNCTION_LINES_MAX, &files("src")));
+    holds(&rules::long_functions(FUNCTION_LINES_MAX, &SOURCES));
 }
 
 #[test]
@@ -175,7 +178,7 @@ fn the_code_map_has_every_crate_after_those_that_it_uses() {
         }
         earlier.push(name);
     }
-    for name in files("src").iter().filter_map(|file| file.path.strip_suffix("/lib.rs")) {
+    for name in SOURCES.iter().filter_map(|file| file.path.strip_suffix("/lib.rs")) {
         assert!(earlier.contains(&name), "the code map lacks {name}");
     }
 }
@@ -205,16 +208,17 @@ fn drawn_layers<'t>(text: &'t str, heading: &str) -> Vec<Vec<&'t str>> {
     names.filter(|names| *names != [""]).collect()
 }
 
-/// Returns the places where the code below a folder has one of the names, apart from its tests.
+/// Returns the places where the code in a folder of `src` has one of the names, apart from its
+/// tests.
 fn uses_of(names: &[&str], folder: &str) -> Vec<String> {
+    assert!(SOURCES.iter().any(|file| file.path.starts_with(folder)), "no files in {folder}");
     let mut found = Vec::new();
-    for File { path, text } in files(folder) {
-        let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
-        for token in source::tokens(code) {
-            if let source::Kind::Word(name) = token.kind
-                && names.contains(&name)
-            {
-                found.push(format!("{folder}/{path}:{}: {name}", token.line));
+    for file in SOURCES.iter().filter(|file| file.path.starts_with(folder)) {
+        let code = file.text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
+        let last_line = code.lines().count();
+        for word in file.outline().words.iter().take_while(|word| word.line <= last_line) {
+            if names.contains(&word.text.as_str()) {
+                found.push(format!("src/{}:{}: {}", file.path, word.line, word.text));
             }
         }
     }
@@ -238,7 +242,7 @@ fn files(folder: &str) -> Vec<File> {
             } else if path.extension().is_some_and(|extension| extension == "rs") {
                 let below = path.strip_prefix(&root).expect("a path below the folder");
                 let text = fs::read_to_string(&path).expect("source text");
-                found.push(File { path: below.to_string_lossy().replace('\\', "/"), text });
+                found.push(File::new(below.to_string_lossy().replace('\\', "/"), text));
             }
         }
     }

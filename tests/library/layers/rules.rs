@@ -1,8 +1,8 @@
 //! The rules, as functions that take the files of `src` and return the violations.
 
-use crate::layers::imports::imports;
-use crate::layers::source::{Kind, functions, tokens};
+use crate::layers::outline::Outline;
 use std::collections::BTreeSet;
+use std::sync::OnceLock;
 
 /// A crate whose parts have layers. Its parts are its folders, and the files beside them; its
 /// `lib.rs` lies above all.
@@ -17,6 +17,22 @@ pub struct File {
     /// The path below `src`, with slashes: `command/set/edit.rs`.
     pub path: String,
     pub text: String,
+    outline: OnceLock<Outline>,
+}
+
+impl File {
+    pub fn new(path: String, text: String) -> File {
+        File { path, text, outline: OnceLock::new() }
+    }
+
+    /// Parses the file when this is first called.
+    pub fn outline(&self) -> &Outline {
+        self.outline.get_or_init(|| {
+            Outline::of(&self.text).unwrap_or_else(|error| {
+                panic!("{}:{}: {error}", self.path, error.span().start().line)
+            })
+        })
+    }
 }
 
 /// Paths that a pure crate must not name.
@@ -63,15 +79,19 @@ type Module = Vec<String>;
 /// The modules in `src`, used to resolve imports.
 struct Tree {
     modules: BTreeSet<Module>,
+    /// The modules that have others in them.
+    folders: BTreeSet<Module>,
 }
 
 /// Returns the imports that do not lead to a lower layer, and those from sibling folders.
 pub fn wrong_imports(insides: &[Inside], files: &[File]) -> Vec<String> {
-    let tree = Tree { modules: files.iter().map(|file| module_of(&file.path)).collect() };
+    let modules: BTreeSet<Module> = files.iter().map(|file| module_of(&file.path)).collect();
+    let folders = modules.iter().map(|module| module[..module.len() - 1].to_vec()).collect();
+    let tree = Tree { modules, folders };
     let mut wrong = Vec::new();
     for file in files {
         let own = module_of(&file.path);
-        for import in imports(&tokens(&file.text)) {
+        for import in &file.outline().imports {
             let Some(target) = tree.resolve(&own, import.depth, &import.path) else { continue };
             if let Some(why) = tree.objection(insides, &own, &target) {
                 let path = import.path.join("::");
@@ -102,11 +122,11 @@ pub fn impurities(pure: &[&str], files: &[File]) -> Vec<String> {
         if !pure.contains(&own[0].as_str()) {
             continue;
         }
-        for import in imports(&tokens(&file.text)) {
+        for import in &file.outline().imports {
             // An import of `std::time` as a whole includes its clocks.
             let is_impure = |impure: &[&str]| {
-                impure.starts_with(&import.path) && import.path.len() > 1
-                    || import.path.starts_with(impure)
+                let is_long_enough = import.path.len() >= impure.len().min(2);
+                is_long_enough && import.path.iter().zip(impure).all(|(one, other)| one == other)
             };
             if IMPURE.iter().any(|impure| is_impure(impure)) {
                 let path = import.path.join("::");
@@ -121,10 +141,9 @@ pub fn impurities(pure: &[&str], files: &[File]) -> Vec<String> {
 pub fn unsafe_code(allowed: &[&str], files: &[File]) -> Vec<String> {
     let mut wrong = Vec::new();
     for file in files.iter().filter(|file| !allowed.contains(&file.path.as_str())) {
-        let words = tokens(&file.text);
-        let first =
-            words.iter().find(|token| matches!(token.kind, Kind::Word("unsafe" | "unsafe_code")));
-        wrong.extend(first.map(|token| format!("src/{}:{}: unsafe", file.path, token.line)));
+        let mut words = file.outline().words.iter();
+        let first = words.find(|word| word.text == "unsafe" || word.text == "unsafe_code");
+        wrong.extend(first.map(|word| format!("src/{}:{}: unsafe", file.path, word.line)));
     }
     wrong
 }
@@ -158,10 +177,10 @@ pub fn long_files(max: usize, files: &[File]) -> Vec<String> {
 pub fn long_functions(max: usize, files: &[File]) -> Vec<String> {
     let mut wrong = Vec::new();
     for file in files {
-        for function in functions(&tokens(&file.text)) {
+        for function in &file.outline().functions {
             if function.lines > max {
                 let (path, line) = (&file.path, function.line);
-                let (name, lines) = (function.name, function.lines);
+                let (name, lines) = (&function.name, function.lines);
                 wrong.push(format!("{path}:{line}: fn {name} has {lines} lines"));
             }
         }
@@ -192,18 +211,18 @@ impl Inside {
 impl Tree {
     /// Returns the module of this crate that a path names or leads into, or `None` for paths of
     /// other crates.
-    fn resolve(&self, own: &[String], depth: usize, path: &[&str]) -> Option<Module> {
-        let mut absolute: Module = match *path.first()? {
+    fn resolve(&self, own: &[String], depth: usize, path: &[String]) -> Option<Module> {
+        let mut absolute: Module = match path.first()?.as_str() {
             "crate" => own[..1].to_vec(),
             // A path relative to an inline module stays in the file, unless enough `super` leave
             // it.
             "super" | "self" => own.to_vec(),
             _ => return None,
         };
-        let is_relative = matches!(path[0], "super" | "self");
+        let is_relative = path[0] != "crate";
         let mut inner = if is_relative { depth } else { 0 };
         for name in &path[usize::from(!is_relative)..] {
-            match *name {
+            match name.as_str() {
                 "self" => {}
                 "super" if inner > 0 => inner -= 1,
                 "super" => drop(absolute.pop()),
@@ -233,10 +252,7 @@ impl Tree {
 
     /// Returns the folder that contains the module, or the module itself if it is a folder.
     fn folder_of<'m>(&self, module: &'m [String]) -> &'m [String] {
-        let has_children = self
-            .modules
-            .iter()
-            .any(|other| other.len() == module.len() + 1 && other.starts_with(module));
+        let has_children = self.folders.contains(module);
         if has_children { module } else { &module[..module.len().saturating_sub(1)] }
     }
 }

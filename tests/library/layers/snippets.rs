@@ -21,7 +21,7 @@ fn tree(path: &str, text: &str) -> Vec<File> {
         "high/right/mod.rs",
         "high/right/two.rs",
     ];
-    let file = |path: &str, text: &str| File { path: path.to_owned(), text: text.to_owned() };
+    let file = |path: &str, text: &str| File::new(path.to_owned(), text.to_owned());
     let others = usual.into_iter().filter(|other| *other != path);
     others.map(|other| file(other, "")).chain([file(path, text)]).collect()
 }
@@ -42,6 +42,9 @@ fn imports_from_sibling_folders_are_found() {
         ("high/left/one.rs", "mod tests { use super::super::super::right::Thing; }"),
         ("high/left/one.rs", "pub(crate) use crate::right;"),
         ("high/left/one.rs", "macro_rules! m { () => { $crate::right::f() } }"),
+        ("high/left/one.rs", "macro_rules! m { () => { use $crate::{right::A, shared}; } }"),
+        ("high/left/one.rs", "fn f() { assert!(a < crate::right::size::<u8>()) }"),
+        ("high/left/one.rs", "#[derive(crate::right::Trait)] struct A;"),
         ("high/left/one.rs", "const A: char = '\\''; use crate::right::A; const B: char = '\"';"),
         ("high/left/one.rs", "fn f<'a>(a: &'a str) {} use crate::right::A; fn g<'a>(a: &'a u8) {}"),
         ("high/left/mod.rs", "use super::right::Thing;"),
@@ -132,7 +135,10 @@ fn unsafe_is_found_where_it_is_not_allowed() {
         assert_eq!(rules::unsafe_code(&["high/lib.rs"], &files), ["src/low/part.rs:1: unsafe"]);
         assert_eq!(rules::unsafe_code(&["low/part.rs"], &files), [""; 0]);
     }
-    assert_eq!(rules::unsafe_code(&[], &tree("low/part.rs", "// unsafe\n\"unsafe\"")), [""; 0]);
+    assert_eq!(
+        rules::unsafe_code(&[], &tree("low/part.rs", "// unsafe\nconst A: &str = \"unsafe\";")),
+        [""; 0]
+    );
 }
 
 #[test]
@@ -153,6 +159,8 @@ fn what_is_too_long_is_found() {
     let files = tree("low/part.rs", text);
     assert_eq!(rules::long_functions(4, &files), ["low/part.rs:5: fn long has 5 lines"]);
     assert_eq!(rules::long_functions(5, &files), [""; 0]);
+    let within_macro = tree("low/part.rs", &format!("macro_rules! m {{ () => {{ {text} }} }}"));
+    assert_eq!(rules::long_functions(4, &within_macro), rules::long_functions(4, &files));
     assert_eq!(rules::long_files(10, &files), ["low/part.rs: 11 lines"]);
     assert_eq!(rules::long_files(11, &files), [""; 0]);
 }
