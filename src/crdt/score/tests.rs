@@ -1,6 +1,6 @@
 use super::*;
-use crate::Packable;
 use crate::wire::{Decoder, Encoder};
+use crate::{Counting, Mergeable, Packable};
 use headcount_base::codec::Malformed;
 use proptest::prelude::*;
 
