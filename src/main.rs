@@ -129,7 +129,7 @@ fn run_node(
     let cluster = headcount_peer::make_cluster(&config, has_data)?;
     let keyspace = match &cluster {
         Some(cluster) => {
-            let me = cluster.engine.lock().identity().replica();
+            let me = cluster.engine.lock().membership.identity().replica();
             let has_peers = config.cluster_port != 0;
             let history = if has_peers { ChangeHistory::Replicated } else { ChangeHistory::Logged };
             Keyspace::new(databases, me, history, unix_ms())

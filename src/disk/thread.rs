@@ -55,7 +55,7 @@ impl DiskThread {
             return Err(DiskStartError::Unread { directory: directory() });
         }
         let disk = Arc::new(Disk::without_files(cluster));
-        disk.cluster.engine.lock().persistence().begin_journal(wall_ms());
+        disk.cluster.engine.lock().switch_journal(Some(wall_ms()));
         // The caller holds the script lock, so a running script is the caller's own transaction.
         let is_in_transaction = node.keyspace.locks.runs_script();
         let work = begin(node, &disk, &files).and_then(|work| {
@@ -79,7 +79,7 @@ impl DiskThread {
                 Ok(keeper)
             }
             Err(why) => {
-                disk.cluster.engine.lock().persistence().abandon_journal();
+                disk.cluster.engine.lock().switch_journal(None);
                 Err(DiskStartError::Failed { directory: directory(), why })
             }
         }
@@ -147,16 +147,16 @@ fn begin(node: &Arc<Node>, disk: &Arc<Disk>, files: &DataFiles) -> Result<LogWri
                 .resume(keyspace, replica_state, cluster.now())
                 .map_err(|error| error.to_string())?;
         }
-        if !engine.durability().logs_all() {
+        if !engine.logs.logs_all() {
             // The node has started without files: the first snapshot will include its present data.
         } else if node.config().appendonly {
-            engine.persistence().resume_journal();
+            engine.logs.resume_journal();
             disk.set_logging(true);
         } else {
-            engine.persistence().suspend_journal(wall_ms());
+            engine.logs.suspend_journal(wall_ms());
         }
         // This has an effect only if the data was loaded under another replica id.
-        keyspace.converter().rewrite_as(engine.identity().writes_as(), unix_ms());
+        keyspace.converter().rewrite_as(engine.membership.identity().writes_as(), unix_ms());
         let settings = engine.settings();
         LogIdentity { node: settings.node.get(), incarnation: settings.incarnation }
     };

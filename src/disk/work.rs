@@ -9,6 +9,7 @@ use headcount_log::{
 };
 use headcount_node::{CachedConfig, Disk, Node};
 use headcount_replication::{JournalRecord, RecordGroup, ReplicationEngine};
+use headcount_store::DrainExtent;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -163,7 +164,7 @@ impl LogWriterLoop {
         loop {
             self.commit_unappended()?;
             // While too many records wait, the engine drains nothing, so another round is needed.
-            let is_last = !self.disk.cluster.engine.lock().durability().is_under_back_pressure();
+            let is_last = !self.disk.cluster.engine.lock().logs.is_under_back_pressure();
             self.take();
             if is_last {
                 break;
@@ -246,16 +247,16 @@ impl LogWriterLoop {
             let beside_scripts = node.keyspace.locks.block_scripts_for(SCRIPT);
             let mut engine = cluster.engine.lock();
             match &beside_scripts {
-                Some(_) => engine.flush(&self.node.keyspace, cluster.now()),
+                Some(_) => engine.flush(&self.node.keyspace, DrainExtent::Whole, cluster.now()),
                 None => {
-                    engine.flush_beside_script(&self.node.keyspace, cluster.now());
+                    engine.flush(&self.node.keyspace, DrainExtent::BesideScript, cluster.now());
                     // Clients may be waiting for the writes that were left out because of the
                     // script.
                     self.disk.request_write();
                 }
             }
             self.take_record_group(&mut engine);
-            engine.durability().wants_sync()
+            engine.wants_sync()
         };
         if let Some(cluster) = &self.node.cluster {
             cluster.wake.notify_one();
@@ -268,9 +269,7 @@ impl LogWriterLoop {
     fn take_record_group(&mut self, engine: &mut ReplicationEngine) {
         let cluster = self.disk.cluster.clone();
         cluster.progress.copies.begin();
-        if let Some(group) =
-            engine.persistence().take_record_group(&self.node.keyspace, cluster.now())
-        {
+        if let Some(group) = engine.take_record_group(&self.node.keyspace, cluster.now()) {
             self.disk.redo.writer.lock().iter_mut().for_each(|redo| group.close_in(redo));
             let RecordGroup { number, drain, records } = group;
             (self.taken, self.taken_drain, self.taken_at) = (number, drain, Instant::now());
@@ -391,7 +390,7 @@ impl LogWriterLoop {
         }
         self.report_pending();
         if let Some(record_group) = durable_group {
-            self.disk.cluster.engine.lock().persistence().note_durable(record_group);
+            self.disk.cluster.engine.lock().note_durable(record_group);
             // Peers may now get batches and acknowledgements that had to wait for the disk.
             self.disk.cluster.wake.notify_one();
         }

@@ -22,7 +22,7 @@ pub(crate) async fn waiting(consensus: Option<&Consensus>) {
 pub(crate) fn send(shared: &PeerContext) {
     let Some(consensus) = &shared.node.consensus else { return };
     let waiting = consensus.take_outgoing();
-    let connections = shared.engine(|engine, _| engine.traffic().outgoing_connections());
+    let connections = shared.engine(|engine, _| engine.peers.outgoing_ids().collect::<Vec<_>>());
     for outgoing in waiting {
         let frame = EncodedFrame::new(KIND_ENVELOPES, outgoing.envelope);
         let is_meant = |peer: NodeId| outgoing.to.is_none_or(|to| to == PeerId(peer.get()));
@@ -34,7 +34,7 @@ pub(crate) fn send(shared: &PeerContext) {
 
 /// Handles a frame of envelopes from a peer.
 pub(crate) fn receive(connection: &PeerConnection, payload: &[u8]) -> Result<(), ConnectionError> {
-    connection.shared.engine(|engine, now| engine.traffic().heard(connection.id, now))?;
+    connection.shared.engine(|engine, now| engine.peers.heard(connection.id, now))?;
     deliver(connection, payload);
     Ok(())
 }

@@ -64,7 +64,7 @@ impl DeferredFrames {
             // This node is stalled, not the peer, so the peer does not count as silent.
             return Ok(connection
                 .shared
-                .engine(|engine, now| engine.traffic().heard(connection.id, now))?);
+                .engine(|engine, now| engine.peers.heard(connection.id, now))?);
         };
         self.bytes = 0;
         self.frames.drain(..).try_for_each(|frame| connection.receive(&beside, &frame))

@@ -180,9 +180,9 @@ fn meet_others(shared: &PeerContext, name: &str, sockets: &[SocketAddr], reached
     dropped.retain(|socket| !all.values().any(|latest| latest.contains(socket)));
     shared.engine(|engine, _| {
         for socket in new {
-            engine.administration().meet(socket.to_string());
+            engine.peers.meet(&socket.to_string());
         }
-        dropped.iter().for_each(|socket| engine.administration().unmeet(&socket.to_string()));
+        dropped.iter().for_each(|socket| engine.peers.unmeet(&socket.to_string()));
     });
 }
 
@@ -228,8 +228,7 @@ async fn try_one(
     if attempt.node.is_some_and(|expected| expected != peer.node) {
         return Err(ConnectionError::OtherNode);
     }
-    shared
-        .engine(|engine, now| engine.handshakes().opened(id, address, peer.clone(), resume, now))?;
+    shared.engine(|engine, now| engine.opened(id, address, peer.clone(), resume, now))?;
     sources::update(shared, |book| book.note_reached(&peer, address, socket, id));
     Ok((PeerConnection::dialled(shared.clone(), id, &peer, &config), wire))
 }
@@ -251,14 +250,14 @@ pub(crate) async fn introduce(
 ) -> Result<Introduced, ConnectionError> {
     let config = shared.node.config();
     set_options(&stream, &config);
-    shared.engine(|engine, _| engine.handshakes().note_contact());
+    shared.engine(|engine, _| engine.catching_up.note_contact());
     let secured = timeout(HANDSHAKE_TIMEOUT, secure::dial(&shared.node, mode, stream)).await;
     let mut wire = FramedSocket::new(secured.map_err(|_| ConnectionError::Silent)??);
     // Connections are numbered in the order of their greetings.
     let id = shared.next_connection();
-    let greeting = shared.engine(|engine, _| engine.handshakes().greeting());
+    let greeting = shared.engine(|engine, _| engine.greeting());
     let dialler = HandshakeClient::new(config.cluster_secret.as_bytes(), rand::random(), greeting);
-    let replaces_tunnel = shared.engine(|engine, _| engine.tunnels().leads_to(address));
+    let replaces_tunnel = shared.engine(|engine, _| engine.peers.has_tunnel_to(address));
     let answer = timeout(HANDSHAKE_TIMEOUT, wire.handshake(dialler, replaces_tunnel)).await;
     let (peer, resume) = answer.map_err(|_| ConnectionError::Silent)??;
     Ok(Introduced { id, peer, resume, wire })
@@ -308,8 +307,8 @@ fn give_up(shared: &PeerContext, address: &str, errors: &[ConnectionError]) {
     shared.cluster.set_refusal(address, needs_change.then(|| reasons.clone()));
     let refused = errors.iter().find(|error| error.is_refusal()).map(ConnectionError::to_string);
     let is_new_node = shared.engine(|engine, _| {
-        engine.handshakes().set_refusal(address, refused.clone());
-        engine.handshakes().is_new()
+        engine.peers.set_refusal(address, refused.clone());
+        engine.catching_up.is_new()
     });
     let is_first_time = !errors.iter().all(ConnectionError::is_harmless)
         && shared.repeated_errors.borrow_mut().is_new(address, &reasons);
@@ -332,13 +331,13 @@ fn give_up(shared: &PeerContext, address: &str, errors: &[ConnectionError]) {
         shared.cluster.meetings.end(address, &result);
     }
     if errors.iter().all(ConnectionError::is_vacant) {
-        shared.engine(|engine, now| engine.failover().note_vacant(address, now));
+        shared.engine(|engine, _| engine.peers.note_vacant(address));
     }
     if errors.iter().all(|error| matches!(error, ConnectionError::RefusedPeer(_))) {
         // The engine of this node has refused the peer, so it knows already.
         return;
     }
-    shared.engine(|engine, now| engine.handshakes().refused(address, refusal, now));
+    shared.engine(|engine, now| engine.refused(address, refusal, now));
 }
 
 /// Combines the errors of all addresses of a name into one refusal. [`PeerRefusal::Myself`] is

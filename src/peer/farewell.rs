@@ -96,16 +96,15 @@ mod tests {
     use super::*;
     use crate::shared::tests::engine;
     use headcount_base::{MonoMs, UnixMs};
-    use headcount_replication::Now;
+    use headcount_replication::{Arrival, Now};
 
     /// The status of a node whose only peer lacks a batch.
     fn with_lagging_peer() -> Status {
         let now = Now::new(UnixMs::new(1), MonoMs::ZERO);
         let mut mine = engine(NodeId::new(1), now);
-        mine.handshakes()
-            .accept(1, engine(NodeId::new(2), now).handshakes().greeting(), now)
+        mine.accept(1, engine(NodeId::new(2), now).greeting(), Arrival::Direct, now)
             .expect("admission");
-        let mut status = mine.inspection().status_without_keys(now);
+        let mut status = mine.status(now);
         (status.peers[0].out_age_ms, status.peers[0].unconfirmed_batches) = (Some(1), 1);
         Status { is_only_source: false, ..status }
     }

@@ -39,7 +39,7 @@ pub async fn open_link(node: &Node, address: &str, tunnel: Option<&Tunnel>) -> i
         Err(error) => Err(io::Error::other(error)),
     };
     if let Some(cluster) = node.cluster.as_ref().filter(|_| link.is_err()) {
-        cluster.engine.lock().tunnels().note_unreachable(address, cluster.now());
+        cluster.engine.lock().peers.note_failed_link(address, cluster.now());
         cluster.wake.notify_one();
     }
     link

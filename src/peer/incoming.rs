@@ -8,6 +8,7 @@ use super::tunnels::{self, ProvenRequest};
 use super::wire::{ConnectionError, DialledBy, FramedSocket};
 use super::{consensus, forwarding, keepalives, posts, replaced, secure, sources};
 use headcount_config::Config;
+use headcount_replication::Arrival;
 use headcount_replication::batch::FRAME_BYTES_MAX;
 use headcount_replication::handshake::{BusyNode, Forwarder, HandshakeError, HandshakeServer};
 use headcount_replication::message::{KIND_ENVELOPES, KIND_POSTS, KIND_STATES, is_of_round};
@@ -81,7 +82,9 @@ fn tell_refused(shared: &PeerContext, from: SocketAddr, error: &ConnectionError)
     let near = match error {
         ConnectionError::RefusedPeer(PeerRefusal::Databases { .. }) => Some("databases"),
         ConnectionError::RefusedPeer(PeerRefusal::SameId) => Some("id"),
-        ConnectionError::RefusedPeer(PeerRefusal::TooOld(_)) => Some("release"),
+        ConnectionError::RefusedPeer(PeerRefusal::TooOld(_) | PeerRefusal::NeedsQuorum(_)) => {
+            Some("release")
+        }
         ConnectionError::RefusedPeer(_) => Some("refusal"),
         ConnectionError::Tls(_) => Some("TLS"),
         ConnectionError::Plain => Some("no TLS"),
@@ -135,12 +138,10 @@ async fn admit(
     let answer = shared.engine(|engine, now| {
         // The greeting is made before the peer is admitted, so it names the members that this node
         // had met by then.
-        let greeting = engine.handshakes().greeting();
-        let old = engine.tunnels().replaced_by(peer, now);
-        let resume = match is_tunnelled {
-            true => engine.tunnels().accept(id, peer.clone(), now),
-            false => engine.handshakes().accept(id, peer.clone(), now),
-        };
+        let greeting = engine.greeting();
+        let old = engine.peers.replaced_by(peer, now);
+        let arrival = if is_tunnelled { Arrival::Tunnel } else { Arrival::Direct };
+        let resume = engine.accept(id, peer.clone(), arrival, now);
         Ok((greeting, resume?, old))
     });
     match answer {
@@ -231,16 +232,13 @@ async fn receive_some(
         () = sleep(LOOK), if !deferred_frames.is_empty() => return Ok(()),
     };
     let mut is_held_up = connection.shared.engine(|engine, now| {
-        engine.traffic().transferred(connection.id, count as u64, now);
-        engine.traffic().is_held_up(connection.id)
+        engine.peers.transferred(connection.id, count as u64, now);
+        engine.peers.is_held_up(connection.id)
     });
     while is_held_up {
         sleep(LOOK).await;
         is_held_up = connection.shared.engine(|engine, now| {
-            engine
-                .traffic()
-                .heard(connection.id, now)
-                .map(|()| engine.traffic().is_held_up(connection.id))
+            engine.peers.heard(connection.id, now).map(|()| engine.peers.is_held_up(connection.id))
         })?;
     }
     Ok(())
@@ -280,8 +278,7 @@ mod tests {
     async fn a_turn_takes_several_small_frames_but_not_all() {
         let now = Now::new(UnixMs::new(1), MonoMs::ZERO);
         let mut mine = engine(NodeId::new(1), now);
-        mine.handshakes()
-            .accept(1, engine(NodeId::new(2), now).handshakes().greeting(), now)
+        mine.accept(1, engine(NodeId::new(2), now).greeting(), Arrival::Direct, now)
             .expect("admission");
         let keyspace = Keyspace::new(
             16,

@@ -31,7 +31,7 @@ pub(crate) fn begin(config: &Config, has_files: bool) -> Result<bool, IdentityEr
 pub(crate) fn recall_refusal(engine: &mut ReplicationEngine, config: &Config) {
     let text = fs::read_to_string(config.dir.join(FILE_NAME)).unwrap_or_default();
     if let Some((address, reason)) = text.split_once('\n') {
-        engine.handshakes().set_refusal(address, Some(reason.to_owned()));
+        engine.peers.set_refusal(address, Some(reason.to_owned()));
     }
 }
 

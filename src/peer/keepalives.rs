@@ -96,7 +96,7 @@ async fn send_to(node: Arc<Node>, address: String) {
 /// Reports a peer's keepalives to the engine until they end. The handshake is the first of them.
 pub(crate) async fn receive(shared: &PeerContext, BusyNode(peer): BusyNode, mut stream: Stream) {
     loop {
-        shared.engine(|engine, now| engine.traffic().receive_keepalive(peer, now));
+        shared.engine(|engine, now| engine.peers.receive_keepalive(peer, now));
         if !matches!(timeout(IDLE, stream.read(&mut [0; 256])).await, Ok(Ok(1..))) {
             return;
         }

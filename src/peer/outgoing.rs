@@ -75,7 +75,7 @@ async fn send(
                 let next = outbox.remaining().min(COUNTED_BYTES) as u64;
                 connection
                     .shared
-                    .engine(|engine, now| engine.traffic().transferred(connection.id, next, now));
+                    .engine(|engine, now| engine.peers.transferred(connection.id, next, now));
             }
             writer.write_all_buf(&mut outbox).await?;
             // A socket that takes everything at once must not keep other tasks waiting.
@@ -96,13 +96,13 @@ fn pull(connection: &PeerConnection, outbox: &mut WriteBuffer, may_shorten: bool
         connection.shared.node.single_server.take_frames(connection.peer, connection.id);
     connection.shared.engine(|engine, now| {
         outbox.writer.shortens = may_shorten;
-        outbox.writer.bundles = engine.traffic().takes_bundles(connection.peer);
+        outbox.writer.bundles = engine.peers.takes_bundles(connection.peer);
         if outbox.writer.bundles && (connection.signals.has_posts() || !of_single_server.is_empty())
         {
-            engine.traffic().hurry(connection.peer);
+            engine.peers.hurry(connection.peer, engine.logs.last_batch());
         }
         for _ in 0..BATCH_FRAMES {
-            match engine.traffic().next_frame(connection.id) {
+            match engine.next_frame(connection.id) {
                 Some(frame) => outbox.push(&frame),
                 None => break,
             }
@@ -120,10 +120,6 @@ fn pull(connection: &PeerConnection, outbox: &mut WriteBuffer, may_shorten: bool
         }
         of_single_server.iter().for_each(|frame| outbox.push(frame));
         outbox.flush();
-        engine.traffic().transferred(
-            connection.id,
-            outbox.remaining().min(COUNTED_BYTES) as u64,
-            now,
-        );
+        engine.peers.transferred(connection.id, outbox.remaining().min(COUNTED_BYTES) as u64, now);
     });
 }

@@ -14,7 +14,7 @@ pub(crate) fn send(shared: &PeerContext) {
     let posts = &shared.cluster.posts;
     let waiting = posts.take();
     let (connections, peers) = shared.engine(|engine, _| {
-        (engine.traffic().outgoing_connections(), engine.inspection().peer_count())
+        (engine.peers.outgoing_ids().collect::<Vec<_>>(), engine.peers.count())
     });
     if waiting.messages == 0 || peers == 0 {
         return;
@@ -34,7 +34,7 @@ pub(crate) fn receive_packet(
     connection: &PeerConnection,
     packet: &SingleServerPacket<'_>,
 ) -> Result<(), ConnectionError> {
-    connection.shared.engine(|engine, now| engine.traffic().heard(connection.id, now))?;
+    connection.shared.engine(|engine, now| engine.peers.heard(connection.id, now))?;
     if packet.acknowledged == 0 && connection.shared.node.single_server.is_on() {
         // The snapshot of a new pairing must be current even if the single-server view was off at
         // the last tick.
@@ -46,7 +46,7 @@ pub(crate) fn receive_packet(
 
 /// Handles a frame of messages from a peer.
 pub(crate) fn receive(connection: &PeerConnection, payload: &[u8]) -> Result<(), ConnectionError> {
-    connection.shared.engine(|engine, now| engine.traffic().heard(connection.id, now))?;
+    connection.shared.engine(|engine, now| engine.peers.heard(connection.id, now))?;
     deliver(&connection.shared, payload)
 }
 

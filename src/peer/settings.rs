@@ -37,13 +37,13 @@ pub fn make_cluster(config: &Config, has_files: bool) -> Result<Option<Cluster>,
         if is_standalone { standalone_settings(config, id) } else { settings(config, id) };
     let mut engine = ReplicationEngine::new(settings, rand::random(), now);
     let clients = announce::for_clients(config, &engine.settings().address);
-    engine.notices_mut().set_clients(clients);
-    engine.notices_mut().set_place(Place::of(config));
+    engine.leadership.notices.set_clients(clients);
+    engine.leadership.notices.set_place(Place::of(config));
     if !is_standalone && joining::begin(config, has_files)? {
-        engine.handshakes().mark_new();
+        engine.catching_up.mark_new();
     }
     if survives {
-        engine.persistence().keep_journal();
+        engine.logs.keep_journal();
     }
     Ok(Some(Cluster::new(engine)))
 }

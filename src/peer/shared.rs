@@ -205,10 +205,7 @@ impl PeerContext {
             None => self.engine(|engine, now| engine.tick_beside_script(keyspace, now)),
         }
         self.engine(|engine, now| {
-            follow_clocks(
-                engine.inspection().median_clock(now),
-                engine.settings().clock_slack_ms(),
-            );
+            follow_clocks(engine.peers.median_clock(now), engine.settings().clock_slack_ms());
         });
     }
 
@@ -217,9 +214,8 @@ impl PeerContext {
     pub(crate) fn probe(&self) -> bool {
         let Some(beside) = self.block_scripts() else { return false };
         self.planned_ms.set(MonoMs::ZERO);
-        let probed = self.engine_with_keys(&beside, |engine, keyspace, now| {
-            engine.failover().probe(keyspace, now)
-        });
+        let probed =
+            self.engine_with_keys(&beside, |engine, keyspace, now| engine.probe(keyspace, now));
         drop(beside);
         probed.into_iter().for_each(|peer| self.follow_up_with(peer));
         self.cluster.notify_confirmed();
@@ -232,10 +228,10 @@ impl PeerContext {
     pub(crate) fn follow_up(&self) {
         let connections = self.connections.borrow();
         self.engine(|engine, _| {
-            let traffic = engine.traffic();
-            let waiting = traffic
-                .connections_with_frames()
-                .filter_map(|connection| connections.get(&connection));
+            let waiting = engine
+                .peers
+                .outgoing_ids()
+                .filter_map(|(node, _)| connections.get(&engine.connection_with_frames(node)?));
             waiting.for_each(|signals| signals.wake.notify_one());
         });
         self.cluster.notify_confirmed();
@@ -245,10 +241,7 @@ impl PeerContext {
     /// Like [`PeerContext::follow_up`], after a frame that affects only the peer that has sent it.
     pub(crate) fn follow_up_with(&self, peer: NodeId) {
         let (connection, is_full) = self.engine(|engine, _| {
-            (
-                engine.traffic().connection_with_frames_to(peer),
-                engine.durability().journal_bytes() >= JOURNAL_BYTES,
-            )
+            (engine.connection_with_frames(peer), engine.logs.journal_bytes() >= JOURNAL_BYTES)
         });
         if let Some(signals) =
             connection.and_then(|connection| self.connections.borrow().get(&connection).cloned())
@@ -266,9 +259,7 @@ impl PeerContext {
         let Some(disk) = self.node.disk() else { return };
         let is_awaited = {
             let engine = self.cluster.engine.lock();
-            engine.durability().holds_back()
-                || engine.durability().wants_sync()
-                || engine.durability().journal_bytes() >= JOURNAL_BYTES
+            engine.wants_sync() || engine.logs.journal_bytes() >= JOURNAL_BYTES
         };
         if is_awaited {
             disk.request_write();
@@ -415,7 +406,7 @@ impl Drop for PeerConnection {
             true => self.shared.node.close_pairing(self.peer, self.id),
             false => self.shared.node.interrupt_pairing(self.peer),
         }
-        self.shared.engine(|engine, now| engine.handshakes().closed(self.id, now));
+        self.shared.engine(|engine, now| engine.closed(self.id, now));
     }
 }
 
@@ -425,6 +416,7 @@ pub(crate) mod tests {
     use crate::settings::{NodeIdentity, settings};
     use headcount_base::UnixMs;
     use headcount_node::Disk;
+    use headcount_replication::Arrival;
     use headcount_store::ChangeHistory;
 
     pub(crate) fn engine(node: NodeId, now: Now) -> ReplicationEngine {
@@ -439,7 +431,7 @@ pub(crate) mod tests {
     fn a_new_member_wakes_the_disk_thread() {
         let now = Now::new(UnixMs::new(1), MonoMs::ZERO);
         let (mut mine, mut other) = (engine(NodeId::new(1), now), engine(NodeId::new(2), now));
-        mine.persistence().keep_journal();
+        mine.logs.keep_journal();
         let keyspace = Keyspace::new(
             16,
             mine.identity().replica(),
@@ -457,11 +449,8 @@ pub(crate) mod tests {
         };
         let sync = || {
             shared.engine(|engine, now| {
-                let group = engine
-                    .persistence()
-                    .take_record_group(&shared.node.keyspace, now)
-                    .expect("records");
-                engine.persistence().note_durable(group.number);
+                let group = engine.take_record_group(&shared.node.keyspace, now).expect("records");
+                engine.note_durable(group.number);
             });
         };
         assert!(wakes_disk(), "the log does not name this node's epoch yet");
@@ -469,14 +458,9 @@ pub(crate) mod tests {
         assert!(!wakes_disk());
 
         shared.engine(|engine, now| {
-            let resume = other
-                .handshakes()
-                .accept(2, engine.handshakes().greeting(), now)
-                .expect("admission");
-            engine
-                .handshakes()
-                .opened(2, "node-2:7000", other.handshakes().greeting(), resume, now)
-                .expect("a connection");
+            let resume =
+                other.accept(2, engine.greeting(), Arrival::Direct, now).expect("admission");
+            engine.opened(2, "node-2:7000", other.greeting(), resume, now).expect("a connection");
         });
         assert!(wakes_disk(), "the log does not name the member yet");
         sync();

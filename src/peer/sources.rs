@@ -74,7 +74,7 @@ mod tests {
     const NAME: &str = "node-1:7000";
 
     fn greeting(node: NodeId) -> Greeting {
-        engine(node, Now::new(UnixMs::new(1), MonoMs::ZERO)).handshakes().greeting()
+        engine(node, Now::new(UnixMs::new(1), MonoMs::ZERO)).greeting()
     }
 
     fn socket(host: u8) -> SocketAddr {

@@ -9,7 +9,8 @@ use super::{consensus, dial, incoming, posts, tunnels};
 use headcount_config::Config;
 use headcount_net::tcp::BindError;
 use headcount_node::{InternalConnector, Node};
-use headcount_replication::{PeerRefusal, ReplicationEngine};
+use headcount_replication::PeerRefusal;
+use headcount_store::DrainExtent;
 use std::io;
 use std::net::SocketAddr;
 use std::rc::Rc;
@@ -172,11 +173,13 @@ impl PeerTasks {
         let is_hurried = shared.node.shutdown.requested().is_some_and(|request| request.now);
         let survives = shared.engine(|engine, _| engine.settings().survives);
         match shared.block_scripts() {
-            Some(beside) => shared.engine_with_keys(&beside, ReplicationEngine::flush),
+            Some(beside) => shared.engine_with_keys(&beside, |engine, keyspace, now| {
+                engine.flush(keyspace, DrainExtent::Whole, now);
+            }),
             // A script is still running, and the peers miss what it did.
             None => shared.tick(),
         }
-        shared.engine(|engine, now| engine.failover().stop_voting(now));
+        shared.engine(|engine, now| engine.leadership.stop_voting(now));
         shared.wake_all();
         shared.cluster.await_peers();
         if !is_hurried {
@@ -188,8 +191,8 @@ impl PeerTasks {
             && let Some(beside) = shared.block_scripts()
         {
             shared.engine_with_keys(&beside, |engine, keyspace, now| match survives {
-                true => engine.administration().leave_if_prepared(keyspace, now),
-                false => engine.administration().leave(keyspace, now),
+                true => engine.leave_if_prepared(keyspace, now),
+                false => engine.leave(keyspace, now),
             });
         }
         shared.leaving.set(true);
@@ -207,8 +210,8 @@ impl PeerTasks {
             (false, false) => OwnData::InMemory,
             (false, true) => OwnData::Lacking,
         });
-        let status = || shared.engine(|engine, now| engine.inspection().status_without_keys(now));
-        let has_vote = || shared.engine(|engine, _| engine.roles().has_vote());
+        let status = || shared.engine(|engine, now| engine.status(now));
+        let has_vote = || shared.engine(|engine, _| engine.leadership.has_vote());
         while wait.waits(&status(), began.elapsed())
             || has_vote() && began.elapsed() < VOTE
             || !shared.carried.is_empty() && began.elapsed() < TUNNELS

@@ -61,7 +61,7 @@ impl Ticker {
         loop {
             let (wake_ms, drain_ms) = {
                 let engine = cluster.engine.lock();
-                (engine.next_wake_ms().min(self.directory_due_ms), engine.next_drain_ms())
+                (engine.next_wake_ms().min(self.directory_due_ms), engine.ticks.drain_ms())
             };
             planned_ms.set(wake_ms);
             let written = async {
@@ -87,14 +87,14 @@ impl Ticker {
         let shared = &self.shared;
         if let Some(disk) = shared.node.disk() {
             let is_failing = disk.refuses_writes(&self.applied);
-            shared.engine(|engine, _| engine.failover().set_disk_failing(is_failing));
+            shared.engine(|engine, _| engine.leadership.set_disk_failing(is_failing));
         }
         shared.tick();
         let (dials, closings, identity) = shared.engine(|engine, now| {
             self.directory_due_ms = shared.cluster.directory.update_if_stale(engine, now);
             (
-                (engine.handshakes().dials(now), engine.tunnels().due(now)),
-                engine.traffic().take_closings(),
+                (engine.dials(now), engine.due_tunnels(now)),
+                engine.peers.take_closings(),
                 StoredIdentity::of(engine.settings()),
             )
         });
@@ -103,7 +103,7 @@ impl Ticker {
             shared.node.tick_single_server();
         }
         shared.follow_up();
-        if self.was_new && !shared.engine(|engine, _| engine.handshakes().is_new()) {
+        if self.was_new && !shared.engine(|engine, _| engine.catching_up.is_new()) {
             self.was_new = false;
             joining::end(&self.applied);
         }
@@ -123,17 +123,16 @@ impl Ticker {
             self.shared.engine(|engine, _| {
                 engine.configure(settings(config, NodeIdentity::of(engine.settings())));
                 let clients = announce::for_clients(config, &engine.settings().address);
-                engine.notices_mut().set_clients(clients);
-                engine.notices_mut().set_place(Place::of(config));
+                engine.leadership.notices.set_clients(clients);
+                engine.leadership.notices.set_place(Place::of(config));
             });
             self.follow_needed_roles();
         }
     }
 
     fn follow_needed_roles(&self) {
-        self.shared.engine(|engine, _| {
-            engine.failover().configure_primary(PrimarySettings::of(&self.applied))
-        });
+        self.shared
+            .engine(|engine, _| engine.leadership.configure(PrimarySettings::of(&self.applied)));
     }
 
     /// Saves the identity of the node if it has changed, by CLUSTER RESET HARD or because the node

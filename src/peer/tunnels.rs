@@ -57,7 +57,7 @@ pub(crate) async fn dial(shared: Rc<PeerContext>, tunnel: Tunnel) {
         Err(error) => {
             let target = tunnel.request.target;
             tracing::debug!("No tunnel to node {target:08x} through node {relay:08x}: {error}");
-            shared.engine(|engine, _| engine.tunnels().failed(&tunnel));
+            shared.engine(|engine, _| engine.peers.note_failed_tunnel(&tunnel));
         }
     }
 }
@@ -69,7 +69,7 @@ async fn reach(
 ) -> Result<(PeerConnection, FramedSocket), ConnectionError> {
     let config = shared.node.config();
     let stream = connect(&shared.node, tunnel).await?;
-    if !shared.engine(|engine, _| engine.tunnels().is_wanted(tunnel)) {
+    if !shared.engine(|engine, _| engine.peers.wants_tunnel(tunnel)) {
         return Err(PeerRefusal::Superseded.into());
     }
     let Introduced { id, peer, resume, wire } =
@@ -77,8 +77,10 @@ async fn reach(
     if peer.node != tunnel.request.target {
         return Err(ConnectionError::OtherNode);
     }
-    shared
-        .engine(|engine, now| engine.tunnels().opened(id, tunnel, (peer.clone(), resume), now))?;
+    shared.engine(|engine, now| {
+        let opened = engine.opened(id, &tunnel.address, peer.clone(), resume, now);
+        opened.map(|()| engine.peers.note_tunnel(tunnel, now))
+    })?;
     Ok((PeerConnection::dialled(shared.clone(), id, &peer, &config), wire))
 }
 
@@ -151,7 +153,7 @@ pub(crate) async fn carry(
             sleep(CHECK).await;
             if shared.node.config().cluster_secret != config.cluster_secret {
                 return SECRET_CHANGED;
-            } else if !shared.engine(|engine, _| engine.tunnels().may_carry(request)) {
+            } else if !shared.engine(|engine, _| engine.peers.may_carry(request)) {
                 return "one of the nodes has left or restarted";
             }
         }
@@ -172,7 +174,7 @@ async fn connect_and_copy(
     config: &Config,
 ) -> Result<(), ConnectionError> {
     let refusal = || ConnectionError::ClosedHere("this node does not reach both".to_owned());
-    let address = shared.engine(|engine, now| engine.tunnels().address_for(request, now));
+    let address = shared.engine(|engine, now| engine.peers.address_for(request, now));
     let address = address.ok_or_else(refusal)?;
     let connected = timeout(CONNECT_TIMEOUT, connect_to_peer(&shared.node, &address)).await;
     let mut target = connected.map_err(|_| ConnectionError::Slow)??;

@@ -11,15 +11,21 @@
 mod absence;
 mod admission;
 mod anti_entropy;
+mod batch_logs;
 mod caller;
+mod catching_up;
+mod effects;
 mod engine;
+mod facts;
 mod folding;
 pub mod forwarding;
 mod garbage;
 mod groups;
 mod identity;
 mod journal;
+mod leadership;
 mod members;
+mod membership;
 mod merging;
 mod outbound;
 mod peers;
@@ -32,16 +38,16 @@ mod settings;
 mod slot_map;
 mod status;
 mod synced;
+mod ticks;
 mod timeline;
+mod tombstones;
 mod versions;
 mod wire;
 
+pub use batch_logs::BatchLogs;
 pub use caller::{Affected, ConnectionId, Dial, InputFault, Now};
-pub use engine::{
-    Administration, Durability, Failover, Handles, Handshakes, Inspection, LeaveRefusal, LeaveWait,
-    Persistence, ReplicationEngine, Roles, Traffic, Tunnels,
-};
-pub use garbage::{GcRecord, Loss, NotAdmitted};
+pub use catching_up::CatchingUp;
+pub use engine::{Arrival, Handles, ReplicationEngine};
 pub use groups::{
     HandingOver, Owner, Owners, Sender, SlotAssignment, SlotMap, SlotPhase, SlotTable,
 };
@@ -49,7 +55,9 @@ pub use identity::ReplicaIdentity;
 pub use journal::replay::{self, JournalReplay};
 pub use journal::saving::{self, Saving, StateBlock};
 pub use journal::{JournalRecord, RecordGroup, ReplicaState, without_states};
-pub use peers::ClockOffset;
+pub use leadership::{Leadership, LeaveRefusal, LeaveWait};
+pub use membership::Membership;
+pub use peers::{ClockOffset, PeerTable};
 pub use progress::{Copies, DrainProgress};
 pub use recorder::EventRecorder;
 pub use roster::{NoSuccessor, Roster, RosterEntry};
@@ -60,6 +68,8 @@ pub use service::{
 pub use settings::{PageSize, PrimarySettings, ReplicationSettings};
 pub use status::{CounterReport, GarbageStatus, GroupStatus, Health, PeerStatus, Standoff, Status};
 pub use synced::{Lack, MissingNode, SyncedCall, SyncedCalls};
+pub use ticks::Ticks;
+pub use tombstones::{GcRecord, Loss, NotAdmitted};
 pub use wire::{
     BootId, CatchUp, ClientAddress, EncodedFrame, FrameError, FrameReader, FrameWriter, Greeting,
     HEADER_BYTES, HealthReport, KeyCounts, Lineage, MovingKeys, NodeStatistics, Payload,

@@ -1,10 +1,10 @@
 //! Merges the states that peers send into the store.
 
-use super::caller::Now;
-use super::groups::{Sender, SlotTable};
-use super::wire::batch::ReceivedState;
+use super::caller::{InputFault, Now};
+use super::groups::{Moves, Sender, SlotTable};
+use super::wire::batch::{EncodedStates, ReceivedState};
 use headcount_base::hash::hash_name;
-use headcount_base::{Name, key_slot};
+use headcount_base::{Name, Stamp, key_slot};
 use headcount_config::Prefixes;
 use headcount_store::{KeyRef, Keyspace, Lookahead, Readers, TOKENS};
 use smallvec::SmallVec;
@@ -18,11 +18,6 @@ pub(crate) struct Merger {
     delayed: Vec<ReceivedState<'static>>,
     /// Whether the caller blocks multi-key commands itself, for several frames.
     pub(crate) is_blocking: bool,
-    /// The keys of `primary-quorum`, and whether a merge may have changed one.
-    pub(crate) quorum_prefixes: Option<Prefixes>,
-    pub(crate) has_changed_quorum_key: bool,
-    /// The same for a key in a slot that this node does not serve, and that no reply shows yet.
-    pub(crate) has_copied_quorum_key: bool,
 }
 
 /// The keys of a merged frame that need further work.
@@ -36,6 +31,40 @@ pub(crate) struct MergedFrame {
     pub(crate) revived: Vec<(u16, Name)>,
     /// Whether garbage that other nodes may have dropped has hidden live data here.
     pub(crate) has_ended: bool,
+    /// Whether a key of `primary-quorum` has changed in a slot that this node serves.
+    pub(crate) has_changed_quorum_key: bool,
+    /// Whether such a key has changed in another slot, so that no reply shows the change yet.
+    pub(crate) has_copied_quorum_key: bool,
+    /// The number of states that were merged.
+    pub(crate) states: u64,
+}
+
+/// Where states are merged.
+pub(crate) struct MergeTarget<'a> {
+    pub(crate) keyspace: &'a Keyspace,
+    pub(crate) moves: &'a mut Moves,
+    /// The keys of `primary-quorum`, if that is set.
+    pub(crate) quorum_prefixes: Option<&'a Prefixes>,
+    pub(crate) now: Now,
+}
+
+/// What has to be known of all states of a frame before the first one is merged.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Survey {
+    pub(crate) latest: Stamp,
+    pub(crate) has_unknown_database: bool,
+    has_tokens: bool,
+}
+
+impl Survey {
+    /// Returns the survey of the states so far and of these.
+    pub(crate) fn with(self, keyspace: &Keyspace, states: &[ReceivedState<'_>]) -> Survey {
+        states.iter().fold(self, |survey, it| Survey {
+            latest: survey.latest.max(it.state.max_stamp()),
+            has_unknown_database: survey.has_unknown_database || !keyspace.has_database(it.db),
+            has_tokens: survey.has_tokens || it.db == TOKENS,
+        })
+    }
 }
 
 impl Merger {
@@ -49,12 +78,11 @@ impl Merger {
     /// states' stamps.
     pub(crate) fn merge(
         &mut self,
-        keyspace: &Keyspace,
-        slots: &SlotTable,
+        target: &mut MergeTarget<'_>,
         states: &[ReceivedState<'_>],
-        now: Now,
-    ) -> MergedFrame {
-        let mut merged = MergedFrame::default();
+        merged: &mut MergedFrame,
+    ) {
+        let MergeTarget { keyspace, now, .. } = *target;
         // A large collection may come in several states.
         let has_several =
             states.iter().any(|it| (it.db, &it.name) != (states[0].db, &states[0].name));
@@ -62,11 +90,11 @@ impl Merger {
         let of_databases = || states.chunk_by(|one, next| one.db == next.db);
         // O4: the tokens of ONCE come first, so that the merge of a counter knows what is repeated.
         for states in of_databases().filter(|of_one| of_one[0].db == TOKENS) {
-            self.merge_of_database(keyspace, slots, states, &mut merged, now);
+            self.merge_of_database(target, states, merged);
         }
         keyspace.retries().find_repeats(now.wall_ms.get());
         for states in of_databases().filter(|of_one| of_one[0].db != TOKENS) {
-            self.merge_of_database(keyspace, slots, states, &mut merged, now);
+            self.merge_of_database(target, states, merged);
         }
         keyspace.retries().cancel_repeats(now.wall_ms.get());
         if keyspace.claims.has_contestable(now.wall_ms.get()) {
@@ -74,17 +102,43 @@ impl Merger {
                 keyspace.contests().claim_contested(*db, name, state, now.wall_ms.get());
             }
         }
-        merged
+        target.moves.check_for_foreign_states(states);
+        merged.states += states.len() as u64;
+    }
+
+    /// Merges a long batch, of which only some states are decoded at a time.
+    #[cold]
+    pub(crate) fn merge_in_pieces(
+        &mut self,
+        target: &mut MergeTarget<'_>,
+        (states, survey): (EncodedStates<'_>, Survey),
+        merged: &mut MergedFrame,
+    ) -> Result<(), InputFault> {
+        let was_blocking = std::mem::replace(&mut self.is_blocking, true);
+        let _blocked = (!was_blocking).then(|| target.keyspace.merge_together());
+        let merge_pass = |are_tokens: bool| {
+            states.read_in_pieces(|piece| {
+                let runs = piece.chunk_by(|one, next| one.db == next.db);
+                for run in runs.filter(|run| (run[0].db == TOKENS) == are_tokens) {
+                    self.merge(target, run, merged);
+                }
+            })
+        };
+        // O4: the tokens of ONCE come first.
+        let mut passes = survey.has_tokens.then_some(true).into_iter().chain([false]);
+        let read = passes.try_for_each(merge_pass);
+        self.is_blocking = was_blocking;
+        read
     }
 
     fn merge_of_database(
         &mut self,
-        keyspace: &Keyspace,
-        slots: &SlotTable,
+        target: &MergeTarget<'_>,
         states: &[ReceivedState<'_>],
         merged: &mut MergedFrame,
-        now: Now,
     ) {
+        let MergeTarget { keyspace, quorum_prefixes, now, .. } = *target;
+        let slots = target.moves.table();
         let hashes: SmallVec<[u64; 4]> = states.iter().map(|it| hash_name(&it.name)).collect();
         let mut lookahead = Lookahead::new(keyspace, states[0].db, &hashes);
         for (at, (ReceivedState { db, name, state }, &hash)) in
@@ -94,11 +148,9 @@ impl Merger {
             let (key, readers) = (KeyRef { db: *db, name, hash }, readers_of(name, slots));
             let outcome = keyspace.merge_state(key, state, readers, now.wall_ms.get());
             self.type_conflicts += u64::from(outcome.conflict);
-            if outcome.has_changed
-                && self.quorum_prefixes.as_ref().is_some_and(|it| it.matches(name))
-            {
-                self.has_changed_quorum_key |= readers == Readers::Possible;
-                self.has_copied_quorum_key |= readers == Readers::None;
+            if outcome.has_changed && quorum_prefixes.is_some_and(|it| it.matches(name)) {
+                merged.has_changed_quorum_key |= readers == Readers::Possible;
+                merged.has_copied_quorum_key |= readers == Readers::None;
             }
             merged.has_ended |= outcome.has_ended;
             merged.has_gap |= !outcome.whole;

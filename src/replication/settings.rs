@@ -1,6 +1,6 @@
 //! The settings of the replication engine.
 
-use headcount_base::NodeId;
+use headcount_base::{NodeId, is_planted};
 use headcount_config::{Config, Prefixes};
 use headcount_crdt::ScanBudget;
 
@@ -8,6 +8,10 @@ use headcount_crdt::ScanBudget;
 /// earliest.
 const HEARTBEAT_MS_MIN: u64 = 200;
 const HEARTBEAT_MS_MAX: u64 = 500;
+
+/// Minimum time of silence, several heartbeats long, after which a connection is closed. If a third
+/// of `cluster-node-timeout` is longer, that applies.
+const SILENT_MS_MIN: u64 = 1_500;
 
 /// The approximate size of the states in one answer, in bytes. The other limits of a transfer
 /// follow from it.
@@ -111,9 +115,34 @@ impl ReplicationSettings {
         self.clock_warning_ms.min(self.max_stamp_ahead_ms / 2)
     }
 
-    /// Returns the interval of heartbeats, which is also the longest time between two ticks.
+    /// Returns the longest time between two ticks. It is short enough that no stamp can get further
+    /// ahead meanwhile than clocks may differ.
+    pub(crate) fn longest_tick_pause_ms(&self) -> u64 {
+        self.heartbeat_ms().min(self.clock_slack_ms())
+    }
+
+    /// Returns the interval of heartbeats.
     pub(crate) fn heartbeat_ms(&self) -> u64 {
         (self.node_timeout_ms / 10).clamp(HEARTBEAT_MS_MIN, HEARTBEAT_MS_MAX)
+    }
+
+    /// Returns the time of silence after which a peer counts as silent, and the connections with a
+    /// peer in the same region are closed.
+    pub(crate) fn silent_ms(&self) -> u64 {
+        SILENT_MS_MIN.max(self.node_timeout_ms / 3)
+    }
+
+    /// Returns the time of silence after which a primary is replaced.
+    pub(crate) fn failover_ms(&self) -> u64 {
+        match is_planted!(ShortSilenceCounts) {
+            true => self.silent_ms(),
+            false => self.silent_ms().max(self.node_timeout_ms),
+        }
+    }
+
+    /// Returns for how long after a tick no peer can have replaced this node as the primary.
+    pub(crate) fn lease_ms(&self) -> u64 {
+        self.failover_ms() - self.heartbeat_ms()
     }
 
     /// Usual settings of a node with peers.

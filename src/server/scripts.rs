@@ -6,6 +6,7 @@
 use headcount_command::{Batch, Drains, ScriptDone, ScriptRequest};
 use headcount_node::clock::unix_ms;
 use headcount_node::{CachedConfig, Node, Receipts};
+use headcount_store::DrainExtent;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering::AcqRel, Ordering::Acquire};
@@ -140,7 +141,7 @@ fn busy(node: &Node, protocol: headcount_resp::Protocol) -> ScriptDone {
 fn drain(node: &Node) {
     if let Some(disk) = node.disk() {
         let _no_script = node.keyspace.locks.block_scripts();
-        disk.cluster.engine.lock().flush(&node.keyspace, disk.cluster.now());
+        disk.cluster.engine.lock().flush(&node.keyspace, DrainExtent::Whole, disk.cluster.now());
     }
 }
 

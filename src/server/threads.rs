@@ -69,10 +69,13 @@ impl Threads {
         // Peers end after the clients, so that they receive all acknowledged writes.
         if let Some(peers) = peers {
             let ended = end_by(by + PeerThread::time_to_stop(node), "peers", || peers.stop());
-            if ended.is_some() && are_clients_gone && is_script_over {
-                node.cluster
-                    .iter()
-                    .for_each(|cluster| cluster.engine.lock().persistence().close_epoch());
+            if ended.is_some()
+                && are_clients_gone
+                && is_script_over
+                && let Some(cluster) = &node.cluster
+            {
+                let engine = &mut *cluster.engine.lock();
+                engine.membership.close_epoch(&engine.logs);
             }
         }
         let disk_thread = disk_thread.lock().take();

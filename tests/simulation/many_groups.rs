@@ -56,16 +56,13 @@ impl Cluster {
                 let slots: SlotSet =
                     (0..KEY_SLOTS as u16).filter(|slot| group_of(*slot) == nth).collect();
                 let to = group_name(nth);
-                node.engine
-                    .administration()
-                    .assign_slots(&node.keyspace, &slots, &to, at(0))
-                    .expect("no move");
+                node.engine.assign_slots(&node.keyspace, &slots, &to, at(0)).expect("no move");
             }
             cluster.mesh.join(node, 0);
         }
         cluster.mesh.nodes.iter().for_each(|node| node.count(KEY, 0));
         cluster.hurry_until(|it| {
-            it.mesh.nodes.iter().all(|node| !node.engine.inspection().slot_map().is_moving())
+            it.mesh.nodes.iter().all(|node| !node.engine.membership.slot_map().is_moving())
         });
         let rested_ms = cluster.now_ms + 6_000 + 4 * cluster.rotation_ms();
         cluster.hurry_until(|cluster| cluster.now_ms >= rested_ms);
@@ -135,14 +132,10 @@ impl Cluster {
     /// Returns the milliseconds until all nodes know of a move, and until it has ended.
     fn move_a_key(&mut self) -> (u64, u64) {
         let (first, slots) = (&mut self.mesh.nodes[0], [key_slot(KEY)].into_iter().collect());
-        first
-            .engine
-            .administration()
-            .assign_slots(&first.keyspace, &slots, "g1", at(self.now_ms))
-            .expect("no move");
-        let known_ms = self.run_until(|node| node.engine.inspection().slot_map().is_moving());
+        first.engine.assign_slots(&first.keyspace, &slots, "g1", at(self.now_ms)).expect("no move");
+        let known_ms = self.run_until(|node| node.engine.membership.slot_map().is_moving());
         let ended_ms =
-            known_ms + self.run_until(|node| !node.engine.inspection().slot_map().is_moving());
+            known_ms + self.run_until(|node| !node.engine.membership.slot_map().is_moving());
         assert_eq!(self.mesh.nodes[3].value(KEY, self.now_ms), self.mesh.nodes.len().to_string());
         (known_ms, ended_ms)
     }

@@ -12,7 +12,7 @@ use headcount_replication::{
     ConnectionId, JournalRecord, JournalReplay, ReplicationEngine, ReplicationSettings, Saving,
     StateBlock,
 };
-use headcount_store::{ChangeHistory, KeyRef, Keyspace, LoadPartition, Missing, Mode};
+use headcount_store::{ChangeHistory, DrainExtent, KeyRef, Keyspace, LoadPartition, Missing, Mode};
 
 const RESTARTS: u64 = 1_000;
 /// Number of restarts after which nothing may grow any more.
@@ -48,7 +48,7 @@ impl Machine {
         let me = Replica { node, epoch };
         let keyspace = Keyspace::new(1, me, ChangeHistory::Replicated, at(ms).wall_ms.get());
         let mut engine = ReplicationEngine::new(settings, u64::from(epoch), at(ms));
-        engine.persistence().keep_journal();
+        engine.logs.keep_journal();
         let (mut replay, now_ms) = (JournalReplay::default(), at(ms).wall_ms);
         let apply = |replay: &mut JournalReplay, records: &[JournalRecord]| {
             for JournalRecord { kind, payload } in records {
@@ -65,7 +65,7 @@ impl Machine {
         if let Some(memory) = replay.into_replica_state() {
             engine.resume(&keyspace, memory, at(ms)).expect("the last memory");
         }
-        keyspace.converter().rewrite_as(engine.identity().writes_as(), now_ms.get());
+        keyspace.converter().rewrite_as(engine.membership.identity().writes_as(), now_ms.get());
         let Disk { snapshot, states, log } = disk;
         let mut machine = Machine { node: Node { engine, keyspace }, snapshot, states, log };
         machine.keep(ms);
@@ -81,10 +81,10 @@ impl Machine {
     /// Makes everything durable that the node has written so far.
     fn keep(&mut self, ms: u64) {
         let Node { engine, keyspace } = &mut self.node;
-        engine.flush(keyspace, at(ms));
-        while let Some(group) = engine.persistence().take_record_group(keyspace, at(ms)) {
+        engine.flush(keyspace, DrainExtent::Whole, at(ms));
+        while let Some(group) = engine.take_record_group(keyspace, at(ms)) {
             self.log.extend(group.records);
-            engine.persistence().note_durable(group.number);
+            engine.note_durable(group.number);
         }
     }
 
@@ -99,8 +99,7 @@ impl Machine {
             };
             keyspace.saver().save(0, part, save).expect("a small state");
         }
-        (self.states, self.snapshot) =
-            (Some(saving.take()), vec![engine.durability().replica_state_record()]);
+        (self.states, self.snapshot) = (Some(saving.take()), vec![engine.replica_state().record()]);
         self.log.clear();
     }
 
@@ -131,7 +130,7 @@ impl Machine {
         let slots = state(COUNTER).incarnations()[0].counter().cells().len();
         deltas.push(0, COUNTER, &state(COUNTER));
         deltas.push(0, SET, &state(SET));
-        [deltas.bytes(), self.node.engine.durability().replica_state_record().payload.len(), slots]
+        [deltas.bytes(), self.node.engine.replica_state().record().payload.len(), slots]
     }
 }
 

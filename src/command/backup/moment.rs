@@ -96,7 +96,7 @@ fn begin_with_engine(
     if slot_map.hand_overs().any(|(from, to)| is_mine(from) || is_mine(to)) {
         return Err(HANDING_OVER);
     }
-    if engine.is_catching_up() {
+    if engine.status(now).has_gap {
         return Err(CATCHING_UP);
     }
     let mut reader = Err(NoMoment::Flushing);

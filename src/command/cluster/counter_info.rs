@@ -39,8 +39,7 @@ fn counter_info(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
             let engine = cluster.engine.lock();
             let state = call.with_key(key, |keys| keys.states().replicated(key));
             let now = cluster.now();
-            state
-                .and_then(|it| engine.inspection().counter_report(it, key.db, key.name, field, now))
+            state.and_then(|it| engine.counter_report(it, key.db, key.name, field, now))
         }
         None => report_without_engine(call, key, field),
     };
@@ -62,7 +61,7 @@ fn limit_info(call: &mut Call<'_, '_>, key: KeyRef<'_>) -> Result<bool, CommandE
     let Some(report) = report else { return Ok(false) };
     let cluster = call.node.cluster.as_ref();
     let heard_ms = cluster
-        .map(|cluster| cluster.engine.lock().inspection().heard_ms(cluster.now()))
+        .map(|cluster| cluster.engine.lock().peers.heard_ms(cluster.now()))
         .unwrap_or_default();
     write_limit(&mut call.reply, &report, &heard_ms, now_ms);
     Ok(true)

@@ -30,8 +30,7 @@ fn failover(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     }
     match status.roster.lacks_quorum {
         true if has(b"takeover") => {
-            let keyspace = call.unlocked_keyspace()?;
-            cluster(call)?.change(|engine, now| engine.failover().take_over(keyspace, now));
+            cluster(call)?.change(|engine, now| engine.leadership.take_over(now));
             tracing::warn!("The connected nodes of this group are its only voters from now on");
             call.reply.ok();
             Ok(())

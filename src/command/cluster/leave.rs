@@ -21,7 +21,7 @@ fn leave(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     match call.args.len() {
         2 => hand_over(call)?,
         3 if call.args[2].eq_ignore_ascii_case(b"abort") => {
-            cluster.change(|engine, now| engine.administration().stay(now));
+            cluster.change(|engine, now| engine.leadership.stay(now));
         }
         _ => return Err(CommandError::SYNTAX),
     }
@@ -32,7 +32,7 @@ fn leave(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 fn hand_over(call: &Call<'_, '_>) -> Result<(), CommandError> {
     let keyspace = call.unlocked_keyspace()?;
     let wait = cluster(call)?
-        .change(|engine, now| engine.administration().prepare_to_leave(keyspace, now))
+        .change(|engine, now| engine.prepare_to_leave(keyspace, now))
         .map_err(|refusal| CommandError::text(format!("ERR this node cannot leave: {refusal}")))?;
     let awaited = match wait {
         _ if call.node.is_linearizable_voter() => "CLUSTER VOTER REMOVE of this node".to_owned(),

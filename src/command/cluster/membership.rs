@@ -61,7 +61,7 @@ fn meet(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let cluster = cluster(call)?;
     let address = address_to_dial(call.args)?;
     let outcome = cluster.meetings.wait_for(&address);
-    let is_dialled = cluster.change(|engine, _| engine.administration().meet(address));
+    let is_dialled = cluster.change(|engine, _| engine.peers.meet(&address));
     if !is_dialled || call.session.execution.in_exec {
         call.reply.ok();
         return Ok(());
@@ -106,9 +106,9 @@ fn forget(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     if is_needed_for_linearizable_keys(call, &status, node) {
         return Err(NEEDED_FOR_LINEARIZABLE_KEYS);
     }
-    cluster.change(|engine, _| match engine.administration().is_needed_for_majority(node) {
+    cluster.change(|engine, _| match engine.leadership.is_needed_for_majority(node) {
         true => Err(NEEDED_FOR_PRIMARY),
-        false => engine.administration().forget(node).then_some(()).ok_or_else(unknown),
+        false => engine.forget(node).then_some(()).ok_or_else(unknown),
     })?;
     call.reply.ok();
     Ok(())
@@ -147,7 +147,7 @@ fn reset(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         return Err(CommandError::fixed(text));
     }
     let keyspace = call.unlocked_keyspace()?;
-    cluster.change(|engine, now| engine.administration().reset(keyspace, hard, now));
+    cluster.change(|engine, now| engine.reset(keyspace, hard, now));
     call.reply.ok();
     Ok(())
 }

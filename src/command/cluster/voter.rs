@@ -31,7 +31,7 @@ fn voter(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let cluster = cluster(call)?;
     let change = change(call.args)?;
     if let Some(MembershipChange::Add(address)) = &change
-        && cluster.engine.lock().administration().is_leaving_at(&String::from_utf8_lossy(address))
+        && cluster.engine.lock().leadership.is_leaving_at(&String::from_utf8_lossy(address))
     {
         return Err(LEAVING);
     }

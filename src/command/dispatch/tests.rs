@@ -191,12 +191,7 @@ fn the_status_of_a_busy_engine_is_not_older_than_one_that_was_shown() {
     };
     let assign = |last: u16| {
         let slots = (0..=last).collect();
-        cluster
-            .engine
-            .lock()
-            .administration()
-            .assign_slots(&keyspace, &slots, "b", now)
-            .expect("a move");
+        cluster.engine.lock().assign_slots(&keyspace, &slots, "b", now).expect("a move");
     };
     cluster.note_status(&cluster.engine.lock(), &keyspace, now);
     assign(0);

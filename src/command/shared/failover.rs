@@ -13,7 +13,7 @@ pub(crate) fn fail_over(
     unfit: CommandError,
 ) -> Result<(), CommandError> {
     let Some(cluster) = &call.node.cluster else { return Err(unfit) };
-    let asked = cluster.change(|engine, now| engine.failover().fail_over(group, to, now));
+    let asked = cluster.change(|engine, now| engine.leadership.fail_over(group, to, now));
     asked.map_err(|NoSuccessor| unfit)?;
     call.reply.ok();
     Ok(())

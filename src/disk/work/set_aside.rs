@@ -23,7 +23,7 @@ impl LogWriterLoop {
     /// and refuses clients, and tries again after a pause.
     pub(super) fn set_aside_if_wanted(&mut self) {
         let cluster = self.disk.cluster.clone();
-        if !cluster.engine.lock().durability().wants_files_aside()
+        if !cluster.engine.lock().membership.wants_files_aside()
             || self.retry.is_some()
             || self.aside.failed.is_some_and(|at| at.elapsed() < PAUSE)
             || self.disk.snapshots.get().begun.is_some()
@@ -47,7 +47,7 @@ impl LogWriterLoop {
                     folder.display()
                 );
                 self.aside = SettingAside::default();
-                cluster.engine.lock().persistence().note_files_aside();
+                cluster.engine.lock().membership.note_files_aside();
                 cluster.wake.notify_one();
             }
             Err(error) => {

@@ -10,7 +10,7 @@ use headcount_config::SavePoint;
 use headcount_log::WriteFault;
 use headcount_node::clock::wall_ms;
 use headcount_replication::without_states;
-use headcount_store::ScriptsBlocked;
+use headcount_store::{DrainExtent, ScriptsBlocked};
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
@@ -55,9 +55,9 @@ impl LogWriterLoop {
             let node = self.node.clone();
             let Some(_beside) = node.keyspace.locks.block_scripts_for(SCRIPT) else { return };
             let mut engine = cluster.engine.lock();
-            engine.flush(&self.node.keyspace, cluster.now());
+            engine.flush(&self.node.keyspace, DrainExtent::Whole, cluster.now());
             self.take_record_group(&mut engine);
-            engine.persistence().suspend_journal(now_ms);
+            engine.logs.suspend_journal(now_ms);
         }
         self.is_suspension_due = false;
         self.disk.set_logging(false);
@@ -73,7 +73,7 @@ impl LogWriterLoop {
     /// Handles the end of a snapshot, if one has ended since the last call.
     pub(super) fn end_snapshot(&mut self) {
         let Some(written) = self.disk.snapshots.take_report() else { return };
-        self.disk.cluster.engine.lock().persistence().end_snapshot(written.is_some());
+        self.disk.cluster.engine.lock().end_snapshot(written.is_some());
         if written.is_some() {
             self.disk.set_logging(true);
         }
@@ -133,13 +133,7 @@ impl LogWriterLoop {
             self.next_save = now + SAVE_PAUSE;
         } else if !self.disk.is_logging()
             && last.begun.is_none()
-            && self
-                .disk
-                .cluster
-                .engine
-                .lock()
-                .persistence()
-                .needs_snapshot(&self.node.keyspace, last.bytes / 4)
+            && self.disk.cluster.engine.lock().needs_snapshot(&self.node.keyspace, last.bytes / 4)
             && self.disk.snapshots.request().is_some()
         {
             tracing::info!("Deleted data or another node waits for a snapshot. Saving...");
@@ -151,10 +145,10 @@ impl LogWriterLoop {
         let replica_state = {
             let _beside_scripts = beside_scripts;
             let mut engine = cluster.engine.lock();
-            engine.flush(&self.node.keyspace, cluster.now());
-            engine.persistence().begin_snapshot();
+            engine.flush(&self.node.keyspace, DrainExtent::Whole, cluster.now());
+            engine.begin_snapshot();
             self.take_record_group(&mut engine);
-            engine.durability().replica_state_record()
+            engine.replica_state().record()
         };
         if !self.unappended.is_empty() {
             return Err("too many writes are waiting for the disk".to_owned());

@@ -167,8 +167,8 @@ impl PeerDirectory {
     /// Whether the listings have to be kept up to date. Forwarding links outlive the reason for
     /// which they were opened.
     fn is_needed(&self, engine: &ReplicationEngine) -> bool {
-        engine.inspection().slot_map().is_divided()
-            || engine.roles().wants_primary()
+        engine.membership.slot_map().is_divided()
+            || engine.leadership.wants_primary()
             || self.is_used.load(Relaxed)
     }
 
@@ -184,9 +184,9 @@ impl PeerDirectory {
         }
         self.note_used();
         let (roster, followed) =
-            (engine.roles().roster(), engine.roles().primary_role().followed());
+            (engine.leadership.roster(), engine.leadership.primary_role().followed());
         let (owners_version, lacks_quorum) =
-            (engine.inspection().slot_table().owners().version, roster.lacks_quorum);
+            (engine.handles().slot_table.owners().version, roster.lacks_quorum);
         self.listings.send_if_modified(|listings| {
             let members = roster.others().map(|peer| Listing {
                 presence: presence(peer, listings.presence_of(peer.node), now.mono_ms, engine),

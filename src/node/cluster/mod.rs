@@ -94,7 +94,7 @@ impl Cluster {
     pub fn new(engine: ReplicationEngine) -> Cluster {
         let handles = engine.handles();
         Cluster {
-            primary: engine.roles().primary_role().clone(),
+            primary: engine.leadership.primary_role().clone(),
             engine: Mutex::new(engine),
             progress: handles.progress,
             readiness: handles.readiness,
@@ -122,7 +122,7 @@ impl Cluster {
     pub fn status(&self, keyspace: &Keyspace) -> Status {
         self.read_status(|engine| {
             let now = self.now();
-            let status = engine.inspection().status(keyspace, now);
+            let status = engine.status(now).with_keys(keyspace);
             *self.noted.lock() = Some((status.clone(), now.mono_ms));
             status
         })
@@ -135,7 +135,7 @@ impl Cluster {
     }
 
     fn renew_status(&self, engine: &ReplicationEngine) -> Status {
-        let mut status = engine.inspection().status_without_keys(self.now());
+        let mut status = engine.status(self.now());
         if let Some((noted, _)) = &mut *self.noted.lock() {
             status.keys_waiting = noted.keys_waiting;
             status.tombstones_waiting = noted.tombstones_waiting;
@@ -176,10 +176,10 @@ impl Cluster {
         let mut noted = self.noted.lock();
         let is_outdated = |(status, at_ms): &(Status, MonoMs)| {
             *at_ms + STATUS_NOTED_MS <= now.mono_ms
-                || status.slot_map.hash() != engine.inspection().slot_map().hash()
+                || status.slot_map.hash() != engine.membership.slot_map().hash()
         };
         if noted.as_ref().is_none_or(is_outdated) {
-            *noted = Some((engine.inspection().status(keyspace, now), now.mono_ms));
+            *noted = Some((engine.status(now).with_keys(keyspace), now.mono_ms));
         }
     }
 
@@ -196,19 +196,12 @@ impl Cluster {
     /// Sends this node's health report to all connected peers, with the next heartbeat at the
     /// latest.
     pub(crate) fn send_health_report(&self, report: &HealthReport) {
-        self.engine.lock().traffic().send_health_report(report);
-    }
-
-    /// Sends this node's claims to its group, unless the engine is busy.
-    pub(crate) fn send_claims(&self, keyspace: &Keyspace) {
-        if let Some(mut engine) = self.engine.try_lock_for(STATUS_WAIT) {
-            engine.traffic().send_claims(keyspace);
-        }
+        self.engine.lock().peers.send_health_report(report);
     }
 
     /// The recent health reports of peers, by node id; `None` while the engine is busy.
     pub(crate) fn health_reports(&self) -> Option<BTreeMap<NodeId, HealthReport>> {
-        Some(self.engine.try_lock_for(STATUS_WAIT)?.inspection().health_reports(self.now()))
+        Some(self.engine.try_lock_for(STATUS_WAIT)?.peers.health_reports(self.now()))
     }
 
     /// Records why the node at `address` could not be joined; `None` clears the record.
@@ -240,10 +233,10 @@ impl Cluster {
         requests: &[(SlotSet, &str)],
     ) -> Result<(), HandingOver> {
         self.change(|engine, now| {
-            let check = |(slots, _): &(SlotSet, &str)| engine.inspection().slot_map().check(slots);
+            let check = |(slots, _): &(SlotSet, &str)| engine.membership.slot_map().check(slots);
             requests.iter().try_for_each(check)?;
             for (slots, group) in requests {
-                engine.administration().assign_slots(keyspace, slots, group, now)?;
+                engine.assign_slots(keyspace, slots, group, now)?;
             }
             Ok(())
         })
@@ -252,7 +245,7 @@ impl Cluster {
     /// Announces to all peers that this node stops serving clients. Peers then stop redirecting
     /// clients to this node.
     pub fn end_service(&self) {
-        self.engine.lock().notices_mut().end_service();
+        self.engine.lock().leadership.notices.end_service();
         self.wake.notify_one();
     }
 

@@ -376,7 +376,7 @@ impl Disk {
     pub async fn room(&self) {
         loop {
             let changed = self.changed.notified();
-            if !self.cluster.engine.lock().durability().is_under_back_pressure() {
+            if !self.cluster.engine.lock().logs.is_under_back_pressure() {
                 return;
             }
             self.request_write();

@@ -63,7 +63,7 @@ impl Disk {
         let Some(writer) = &mut *redo.writer.lock() else { return false };
         let extent =
             if no_script.is_some() { DrainExtent::Whole } else { DrainExtent::BesideScript };
-        let is_kept = engine.persistence().write_redo(keyspace, extent, writer, cluster.now());
+        let is_kept = engine.write_redo(keyspace, extent, writer, cluster.now());
         if writer.used_bytes() >= WRITE_AT_BYTES {
             self.request_write();
         }

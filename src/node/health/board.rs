@@ -61,8 +61,7 @@ impl Board {
     /// Looks for problems, and reports to the peers if it is time to. The server calls this every
     /// second. It may wait for the disk, for keys and for the replication engine.
     pub fn check(&self, node: &Node, catalog: &Catalog) {
-        if let Some(cluster) = &node.cluster {
-            cluster.send_claims(&node.keyspace);
+        if node.cluster.is_some() {
             let mut cache = std::mem::take(&mut self.0.lock().user_digests);
             let users = cache.refresh(&node.access, catalog, &node.config().cluster_secret);
             let mut state = self.0.lock();

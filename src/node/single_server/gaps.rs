@@ -127,7 +127,7 @@ impl Node {
         if !is_due(&single_server.state.lock().gaps) {
             return;
         }
-        let peers = cluster.engine.lock().inspection().status_without_keys(now).peers;
+        let peers = cluster.engine.lock().status(now).peers;
         let timeout_ms = self.config().cluster_node_timeout_ms.into();
         let overdue = single_server.state.lock().gaps.take_overdue(&peers, now.mono_ms, timeout_ms);
         single_server.has_subscribers.store(single_server.state.lock().has_subscribers(), Relaxed);

@@ -95,14 +95,14 @@ impl Node {
         self.check_losses(cluster);
         let (own, roster) = {
             let engine = cluster.engine.lock();
-            let since_ms = match engine.inspection().own_service() {
+            let since_ms = match engine.leadership.own_service() {
                 Service::Since(since_ms) => Some(UnixMs::new(since_ms)),
                 Service::Loading | Service::Ending => None,
             };
             let node = engine.settings().node;
             (
                 Placement { node, group: engine.settings().group.clone(), since_ms },
-                engine.roles().roster().clone(),
+                engine.leadership.roster().clone(),
             )
         };
         let _changing = single_server.changing.lock();

@@ -4,7 +4,7 @@
 //! member can fill. A node announces the fence once it durably has all that the side has of them.
 
 use super::Side;
-use crate::garbage::Confirmations;
+use crate::tombstones::Confirmations;
 use crate::versions::VersionReports;
 use crate::wire::VersionVector;
 use crate::wire::message::VersionReport;

@@ -1,8 +1,8 @@
 //! Collects the states that a node sends in answer to a question.
 
 use super::recent_merges::{Lacked, RecentMerges};
-use crate::garbage::Collector;
 use crate::settings::PageSize;
+use crate::tombstones::Collector;
 use crate::wire::batch::{AnswerKind, DbKey, Deltas, StatesHead, report_too_large};
 use crate::wire::message::{KIND_STATES, SyncReply};
 use crate::wire::transfer::LargeCollection;

@@ -1,7 +1,7 @@
 //! The keys with which a round ends, because no digest may have shown them.
 
 use super::answer::AnswerDraft;
-use crate::garbage::SharedTombstones;
+use crate::tombstones::SharedTombstones;
 use crate::wire::batch::DbKey;
 use crate::wire::transfer::ScanProgress;
 use headcount_base::key_slot;

@@ -8,7 +8,7 @@
 //! A round can even bring that garbage to a node that has the write. The wait then begins again.
 
 use crate::caller::Now;
-use crate::garbage::{Collector, Confirmations};
+use crate::tombstones::{Collector, Confirmations};
 use crate::wire::VersionVector;
 use headcount_base::UnixMs;
 

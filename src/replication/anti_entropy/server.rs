@@ -183,8 +183,8 @@ mod tests {
     use super::*;
     use crate::anti_entropy::{FoundStates, RecentMerges};
     use crate::caller::Now;
-    use crate::garbage::Collector;
     use crate::settings::PageSize;
+    use crate::tombstones::Collector;
     use headcount_base::{MonoMs, Name, Replica, UnixMs};
     use headcount_store::{ChangeHistory, DrainExtent, DrainTarget, KeyRef, Keyspace, Mode};
 

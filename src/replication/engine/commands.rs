@@ -1,53 +1,102 @@
-//! Carries out CLUSTER RESET, changes of the configuration, and DUMP.
+//! Carries out CLUSTER FORGET, LEAVE and RESET, moves of key slots, and DUMP.
 
-use super::{Departure, ReplicationEngine};
+use super::ReplicationEngine;
 use crate::caller::Now;
-use crate::peers::PeerState;
-use crate::quorum::Quorum;
-use crate::settings::ReplicationSettings;
-use crate::wire::{Payload, PayloadOrigin, VersionVector, vector};
+use crate::groups::HandingOver;
+use crate::leadership::{LeaveRefusal, LeaveWait};
+use crate::wire::message::ControlMessage;
+use crate::wire::{MemberState, Payload};
 use headcount_base::NodeId;
 use headcount_crdt::Key;
-use headcount_store::Keyspace;
-use rand::RngExt;
+use headcount_store::{Keyspace, SlotSet};
 
 impl ReplicationEngine {
-    /// Carries out a CLUSTER RESET that is due.
-    pub(super) fn reset_if_due(&mut self, keyspace: &Keyspace, now: Now) {
-        let Some(Departure::Reset { due_ms, hard, since }) = self.departure else { return };
-        // Each peer receives the reset only after the batches that are queued for it.
-        let lags = |(node, peer): (NodeId, &PeerState)| {
-            peer.is_up() && self.lacks_none_upto(node, peer) < since
-        };
-        let more_ms =
-            if self.other_members().any(lags) { self.settings().node_timeout_ms } else { 0 };
-        if now.mono_ms < due_ms + more_ms {
+    /// Removes a member for CLUSTER FORGET. Returns false if there is no such member. Nothing waits
+    /// for the removed node's confirmation any more, and its data never merges again.
+    pub fn forget(&mut self, node: NodeId) -> bool {
+        let effects = self.membership.remove(node, MemberState::Removed);
+        let was_member = !effects.0.is_empty();
+        self.carry_out(effects);
+        was_member
+    }
+
+    /// Begins or continues CLUSTER LEAVE. Returns what this node has yet to hand over, if anything.
+    ///
+    /// # Errors
+    /// The node's group would lose its keys or its majority. Nothing has changed.
+    pub fn prepare_to_leave(
+        &mut self,
+        keyspace: &Keyspace,
+        now: Now,
+    ) -> Result<Option<LeaveWait>, LeaveRefusal> {
+        let successors = self.leadership.successors(facts!(self))?;
+        if !self.leadership.is_leaving() {
+            self.drain(keyspace, now);
+            self.leadership.begin_leaving(facts!(self), now);
+        }
+        self.peers.request_syncs(self.logs.last_batch());
+        Ok(self.leadership.leave_wait(
+            keyspace,
+            &successors,
+            self.settings().survives,
+            facts!(self),
+        ))
+    }
+
+    /// Calls [`ReplicationEngine::leave`] at a shutdown, if this node was prepared for that and
+    /// nothing depends on it any more.
+    pub fn leave_if_prepared(&mut self, keyspace: &Keyspace, now: Now) {
+        if !self.leadership.is_leaving() {
             return;
         }
-        self.departure = None;
-        let node = match hard {
-            true => NodeId::new(self.rng.random_range(1..=u32::MAX)),
-            false => self.settings().node,
-        };
-        self.abandon_tenure(keyspace);
-        self.roles.quorum = Quorum::default();
-        self.start_from_scratch(keyspace, node, now.wall_ms.get(), now);
-        self.peers.remove_addresses();
+        self.drain(keyspace, now);
+        if self.leadership.has_handed_over(keyspace, facts!(self)) {
+            tracing::warn!("This node has left the cluster");
+            self.peers.request_syncs(self.logs.last_batch());
+            self.leave(keyspace, now);
+        } else {
+            tracing::warn!("This node stays a member: it has not handed everything over");
+        }
     }
 
-    /// Applies a changed configuration. The identity of the node stays as it is.
-    pub fn configure(&mut self, settings: ReplicationSettings) {
-        settings.seeds.iter().for_each(|seed| self.peers.add_seed(seed));
-        self.identity.configure(settings);
+    /// Begins CLUSTER RESET on a node without keys. The node leaves the cluster and, a moment
+    /// later, clears its membership view. With `hard` it also takes a new node id. It refuses
+    /// clients until then, because it would drop their writes.
+    pub fn reset(&mut self, keyspace: &Keyspace, hard: bool, now: Now) {
+        self.leadership.stay(now);
+        self.catching_up.stop_serving(now);
+        self.leave(keyspace, now);
+        self.membership.schedule_reset(hard, self.logs.last_batch(), now);
     }
 
-    /// Whether this node has some of the writes of a connected node of its group, but lacks earlier
-    /// ones. It then gets them key by key, so it may have half of a transaction.
-    pub fn is_catching_up(&self) -> bool {
-        let peers = self.other_members();
-        let peers = peers.filter(|(node, peer)| peer.is_up() && self.view.is_in_my_group(*node));
-        let mut batch_logs = peers.filter_map(|(_, peer)| peer.replica());
-        batch_logs.any(|it| self.versions.last_of(it) > self.versions.held(it))
+    /// Sends all local writes to the peers, and then tells them that this node leaves. The caller
+    /// has to flush the connections before closing them.
+    pub fn leave(&mut self, keyspace: &Keyspace, now: Now) {
+        self.drain(keyspace, now);
+        let effects = self.membership.leave(now);
+        self.carry_out(effects);
+        // The peers keep only those stored fences that this node's last report names.
+        let report = ControlMessage::VersionReport(Box::new(self.version_report()));
+        self.peers.send_to_all_after(self.logs.last_batch(), &report.to_frame());
+        self.peers.send_to_all_after(self.logs.last_batch(), &ControlMessage::Leaving.to_frame());
+    }
+
+    /// Moves key slots to a group, and returns how many were not there yet.
+    ///
+    /// # Errors
+    /// One of the slots is being handed over.
+    pub fn assign_slots(
+        &mut self,
+        keyspace: &Keyspace,
+        slots: &SlotSet,
+        to: &str,
+        now: Now,
+    ) -> Result<usize, HandingOver> {
+        let mut slot_map = self.membership.slot_map().clone();
+        let requested = (keyspace.stamp(now.wall_ms.get()), self.membership.identity().replica());
+        let count = slot_map.assign(slots, to, requested)?;
+        self.learn_slot_map(keyspace, &slot_map);
+        Ok(count)
     }
 
     /// Builds the DUMP payload of the key that `read` returns. The caller must not hold any key.
@@ -59,38 +108,23 @@ impl ReplicationEngine {
     ) -> Option<Payload> {
         // `holds` is taken before the state is read, so the state has all of it. `may` is taken
         // after everything in the state was drained, so the state has nothing beyond it.
-        let holds = self.versions.holds().clone();
+        let holds = self.logs.versions.holds().clone();
         let state = read()?;
         self.drain(keyspace, now);
-        Some(self.payload(state, holds, self.versions.may().clone(), now))
+        let origin = self.membership.origin_of_backup(holds, self.logs.versions.may(), &self.logs);
+        Some(Payload { read_ms: now.wall_ms, origin, state })
     }
 
     /// Builds the DUMP payload of a key that a transaction or script holds. Its writes must not be
-    /// drained before it ends, so `may` names the next batch, and that batch waits for the end.
+    /// drained before it ends, so the upper bound names the next batch.
     pub fn dump_held(&mut self, keyspace: &Keyspace, state: Key, now: Now) -> Payload {
-        self.close_batch();
-        let mut may = self.versions.may().clone();
-        if keyspace.has_dirty() {
-            vector::raise(&mut may, self.me(), self.outbound.batch_log().last() + 1);
-            self.is_next_batch_named = true;
-        }
-        self.payload(state, self.versions.holds().clone(), may, now)
-    }
-
-    fn payload(
-        &mut self,
-        state: Key,
-        holds: VersionVector,
-        may: VersionVector,
-        now: Now,
-    ) -> Payload {
-        if self.journal.is_some() && !self.durability().logs_all() {
-            // If a crash loses writes that the backup has, the node must not continue in the same
-            // epoch: restoring the backup would then hide its new counts.
-            self.identity.set_open(true);
-        }
-        let met = self.view.members().map(|entry| (entry.node, entry.incarnation)).collect();
-        let origin = PayloadOrigin { may: vector::beyond(&may, &holds), holds, met };
+        self.logs.close_batch(self.membership.cluster(&self.peers));
+        let may = match keyspace.has_dirty() {
+            true => self.logs.name_next_batch(self.membership.identity().replica()),
+            false => self.logs.versions.may().clone(),
+        };
+        let holds = self.logs.versions.holds().clone();
+        let origin = self.membership.origin_of_backup(holds, &may, &self.logs);
         Payload { read_ms: now.wall_ms, origin, state }
     }
 }

@@ -1,144 +1,55 @@
-//! What a node may do only once its records are durable (R7), and how it starts from them.
+//! Starts a node from stored data, gives the disk thread the records to write, and learns from it
+//! which are durable (R7).
 
 use super::ReplicationEngine;
-use crate::absence::StoredFences;
-use crate::admission::Provenance;
 use crate::caller::Now;
-use crate::identity::ReplicaIdentity;
-use crate::journal::{CannotResume, Journal, ReplicaState, Unfetched, first_stamp};
+use crate::journal::{
+    Announced, CannotResume, Claims, Journal, RecordGroup, ReplicaState, first_stamp,
+};
+use crate::leadership::stamp_clock_ms;
 use crate::service::LocalData;
 use crate::settings::ReplicationSettings;
-use crate::versions::Versions;
-use crate::wire::Packet;
-use crate::wire::batch::{AnswerKind, DbKey, Deltas, StatesHead};
-use crate::wire::message::TrailingField;
-use headcount_base::{NodeId, is_planted};
-use headcount_crdt::Key;
-use headcount_store::Keyspace;
+use crate::wire::VersionVector;
+use headcount_base::{Stamp, UnixMs};
+use headcount_log::RedoWriter;
+use headcount_store::{DrainExtent, Keyspace};
 use rand::RngExt;
+use std::ops::DerefMut;
 
-/// Returns the last batch that may be sent to peers now. With `appendfsync always` a batch has
-/// to be on disk first. Otherwise a crash could lose a write that a peer already has, and the
-/// client's retry would take effect twice.
-pub(super) fn last_sendable(journal: Option<&Journal>, identity: &ReplicaIdentity) -> u64 {
-    if is_planted!(SentBeforeDurable) {
-        return u64::MAX;
-    }
-    let journal = journal.filter(|_| identity.settings().syncs_before_sending);
-    journal.map_or(u64::MAX, |journal| journal.last_sendable(identity.replica()))
-}
-
-/// Whether the log durably names a peer as a member. Until it does, this node must send nothing
-/// to the peer, because after a crash it would not ask that peer which batches it has.
-pub(super) fn may_send_to(journal: Option<&Journal>, node: NodeId) -> bool {
-    journal.is_none_or(|journal| journal.is_known(node))
-}
-
+/// The start with stored data.
 impl ReplicationEngine {
-    /// Opens the current epoch, and returns whether that is durable. Until it is, this node must
-    /// not connect with peers.
-    pub(super) fn may_connect(&mut self) -> bool {
-        self.identity.set_open(true);
-        self.is_announced()
-    }
-
-    /// Has the disk thread sync all that this node has now, whatever `appendfsync` says.
-    pub(super) fn sync_log(&mut self) {
-        self.journal.iter_mut().for_each(|it| it.awaited_drain = self.progress.ticket());
-    }
-
-    /// Makes all that this node has now durable. Without a log that takes a snapshot.
-    pub(super) fn persist_all(&mut self) {
-        self.sync_log();
-        self.journal.iter_mut().for_each(|it| it.awaits_snapshot = !it.is_whole());
-    }
-
-    /// Asks all peers to sync their logs once they have this node's batches.
-    pub(super) fn request_syncs(&mut self) {
-        let last = self.outbound.batch_log().last();
-        self.peers.send_to_all_after(last, &Packet::DiskRequest(()).to_frame());
-    }
-
-    pub(super) fn is_announced(&self) -> bool {
-        let (me, incarnation) = (self.me(), self.settings().incarnation);
-        self.journal.as_ref().is_none_or(|journal| journal.is_announced(me, incarnation))
-    }
-}
-
-/// Startup with data from the disk.
-impl ReplicationEngine {
-    /// Starts a node with the state described by `replica_state`. The node keeps its incarnation.
-    /// It writes in the epoch of `settings`, or reuses an earlier epoch of which no other node has
-    /// more.
+    /// Creates the engine of a node whose store has the data that `state` describes. The node keeps
+    /// its incarnation. It writes in the epoch of `settings`, or reuses an earlier epoch of which
+    /// no other node has more.
     pub fn restore(
         settings: ReplicationSettings,
-        replica_state: ReplicaState,
+        mut state: ReplicaState,
         seed: u64,
         now: Now,
     ) -> ReplicationEngine {
-        let mut engine = ReplicationEngine::restored(settings, replica_state, seed, now);
-        engine.report_collected();
-        // The state lacks recent writes at most, as after a network partition.
-        engine.gate.open("the data was loaded");
-        engine
-    }
-
-    fn restored(
-        settings: ReplicationSettings,
-        replica_state: ReplicaState,
-        seed: u64,
-        now: Now,
-    ) -> ReplicationEngine {
-        let mut engine =
-            ReplicationEngine { empty_start: None, ..ReplicationEngine::new(settings, seed, now) };
-        engine.admit_all(&replica_state.view, now);
-        let departures = &replica_state.departures;
-        engine.view.merge_departures(&departures.electorate, &departures.displaced_minutes);
-        engine.restore_voters(replica_state.voters, now);
-        engine.folding.restored_ms = replica_state.restored_ms;
-        engine.peers.restore_version(replica_state.common_version);
-        engine.view.merge_slot_map(&replica_state.slot_map);
-        engine.restart_move_step();
-        engine.versions =
-            Versions::restored(replica_state.holds, replica_state.may, replica_state.inbound);
-        engine.admission.loaded = engine.versions.holds().clone();
-        engine.recent_merges.note_unlisted(engine.versions.may());
-        engine.view.restore_quorum(replica_state.quorum);
-        engine.admission.provenance = match replica_state.provenance {
-            it if it.is_unknown() => {
-                Provenance::presumed(replica_state.incarnation, &replica_state.view)
-            }
-            stored => stored,
-        };
-        engine.collector.record().learn(&replica_state.collected);
-        let (is_stale, has_met) =
-            (replica_state.stale_since_ms.is_some(), engine.view.others().next().is_some());
-        let Unfetched { is_partial, nodes, since_ms: TrailingField(since_ms) } =
-            replica_state.unfetched;
-        let is_whole = !is_stale && !is_partial;
+        let mut engine = ReplicationEngine::new(settings, seed, now);
+        let effects = engine.membership.restore(&state, now);
+        engine.carry_out(effects);
+        let (membership, is_whole) =
+            (&engine.membership, state.stale_since_ms.is_none() && !state.unfetched.is_partial);
+        engine.moves.restart_step(membership.slot_map(), &membership.settings().group);
+        engine.logs.restore(&state);
+        engine.logs.continue_as(membership.identity().replica());
+        engine.peers.restore_version(state.common_version);
         for (node, peer) in engine.peers.iter_mut() {
-            peer.sync.set_acquainted(is_whole && !nodes.contains(node));
+            peer.sync.set_acquainted(is_whole && !state.unfetched.nodes.contains(node));
         }
-        if replica_state.view.len() > 1 {
-            engine.absence.stored =
-                StoredFences::loaded(replica_state.fences, replica_state.old_names);
-        }
-        engine.staleness.old_since_ms = since_ms;
-        engine.staleness.downtime_ms =
-            now.wall_ms.since(since_ms.unwrap_or(replica_state.reserved.time()));
-        engine.identity.restart(
-            replica_state.epochs,
-            replica_state.record_groups,
-            is_stale,
-            has_met,
-            now,
-        );
-        engine.restart_batch_log();
+        engine.catching_up.restore(&state, now);
+        engine.garbage.restore(&mut state);
+        engine.leadership.restore(state.voters, membership.settings(), now);
+        engine
+            .garbage
+            .publish_members(engine.catching_up.survivors(facts!(engine)), facts!(engine));
         engine
     }
 
-    /// Continues from `replica_state`, which was loaded together with the store. Call this before
-    /// anything is written or connected.
+    /// Continues from `state`, which was loaded together with the store. Call this before anything
+    /// is written or connected. All handles stay valid.
     ///
     /// # Errors
     /// According to the settings, this node has had a later incarnation since, or is in another
@@ -146,72 +57,209 @@ impl ReplicationEngine {
     pub fn resume(
         &mut self,
         keyspace: &Keyspace,
-        replica_state: ReplicaState,
+        state: ReplicaState,
         now: Now,
     ) -> Result<(), CannotResume> {
-        let ReplicaState { node, incarnation, reserved, stale_since_ms, .. } = replica_state;
+        let ReplicaState { node, incarnation, reserved, stale_since_ms, .. } = state;
         if node == self.settings().node && incarnation < self.settings().incarnation {
             return Err(CannotResume::Outdated { node });
         }
-        let group = replica_state.slot_map.group_of(node);
+        let group = state.slot_map.group_of(node);
         if node == self.settings().node && group != self.settings().group {
             return Err(CannotResume::OtherGroup { group: group.to_owned() });
         }
         let settings = ReplicationSettings { node, incarnation, ..self.settings().clone() };
-        let data = match (replica_state.unfetched.is_partial, stale_since_ms) {
+        let data = match (state.unfetched.is_partial, stale_since_ms) {
             (true, _) => LocalData::Partial,
             (false, Some(_)) => LocalData::Lacking,
             (false, None) => LocalData::Kept,
         };
-        let unlogged = replica_state.stored_writes.iter().filter_map(|it| it.unlogged()).collect();
-        let restored = ReplicationEngine::restored(settings, replica_state, self.rng.random(), now);
+        let unlogged = state.stored_writes.iter().filter_map(|it| it.unlogged()).collect();
+        let restored = ReplicationEngine::restore(settings, state, self.rng.random(), now);
         let before = std::mem::replace(self, restored);
-        (self.progress, self.gate, self.journal) = (before.progress, before.gate, before.journal);
-        let group = &self.identity.settings().group;
-        self.moves.take_table_of(before.moves, self.view.slot_map(), group);
-        self.identity.continue_count(&before.identity);
-        (self.notices, self.roles.succession) =
-            (before.notices.unconnected(), before.roles.succession);
-        // Before the directives are first applied, all prefixes would count as removed.
-        if before.roles.settings != self.roles.settings {
-            self.failover().configure_primary(before.roles.settings);
-        }
-        self.roles.review.is_due = true;
-        before.stalls.set_addresses(self.stalls.addresses());
-        (self.stalls, self.synced.calls) = (before.stalls, before.synced.calls);
-        self.collector.replace(before.collector);
-        self.report_collected();
-        let is_alone = self.view.others().next().is_none();
-        let is_new = is_alone && self.versions.may().is_empty();
-        self.gate.close(if is_new { LocalData::Lacking } else { data }, now);
-        self.gate.note_progress(now.mono_ms);
-        if is_alone && self.settings().seeds.is_empty() {
-            self.gate.open("the data was loaded");
-        } else if self.identity.is_asking() {
-            self.gate.hold();
-        }
+
+        (self.logs.progress, self.logs.journal) = (before.logs.progress, before.logs.journal);
+        before.ticks.stalls.set_addresses(self.ticks.stalls.addresses());
+        (self.ticks.stalls, self.synced.calls) = (before.ticks.stalls, before.synced.calls);
+        self.membership.succeed(&before.membership);
+        let (slot_map, group) = (self.membership.slot_map(), &self.membership.settings().group);
+        self.moves.take_table_of(before.moves, slot_map, group);
+        self.leadership.succeed(before.leadership);
+        self.garbage.succeed(before.garbage);
+        self.garbage.publish_members(self.catching_up.survivors(facts!(self)), facts!(self));
+        self.catching_up.succeed(before.catching_up, data, facts!(self), now);
+
         keyspace.observe(first_stamp(reserved, now.wall_ms));
-        self.merge_stored_writes(keyspace, unlogged, now);
+        self.logs.merge_stored_writes(keyspace, unlogged, now);
         // The first write may come before the first drain.
-        self.note_unshared(keyspace);
-        if let Some(journal) = &mut self.journal {
+        if self.membership.has_no_peer_ever() {
+            keyspace.note_unshared();
+        }
+        if let Some(journal) = &mut self.logs.journal {
             journal.reserve(keyspace.last_stamp(), now.wall_ms);
-            journal.continue_count(self.identity.record_groups_at_start());
+            journal.continue_count(self.membership.identity().record_groups_at_start());
         }
         Ok(())
     }
 
-    /// Merges and logs the writes that an earlier release has stored beside the keys.
-    fn merge_stored_writes(&mut self, keyspace: &Keyspace, writes: Vec<(DbKey, Key)>, now: Now) {
-        for ((db, name), state) in writes.into_iter().filter(|it| keyspace.has_database(it.0.0)) {
-            keyspace.observe(state.max_stamp());
-            keyspace.merge_delta(db, &name, &state, now.wall_ms.get());
-            let mut states = Deltas::new(state.max_stamp());
-            states.push(db, &name, &state);
-            let head =
-                StatesHead { round: 0, of: AnswerKind::WHOLE, may: Default::default(), states: 1 };
-            let payload = states.finish(&head);
-            self.journal.iter_mut().for_each(|journal| journal.states(&payload));
+    /// Describes the store's current state, for the next start. Call this after a drain.
+    pub fn replica_state(&self) -> ReplicaState {
+        let (facts, journal) = (facts!(self), self.logs.journal.as_ref());
+        ReplicaState {
+            node: facts.settings().node,
+            incarnation: facts.settings().incarnation,
+            holds: facts.versions().holds().clone(),
+            may: facts.versions().may().clone(),
+            inbound: facts.versions().inbound().clone(),
+            view: facts.view.entries().clone(),
+            departures: facts.view.departures.clone(),
+            voters: self.leadership.voters().clone(),
+            restored_ms: self.garbage.restored_ms(),
+            slot_map: facts.view.slot_map().clone(),
+            unused: VersionVector::new(),
+            quorum: facts.view.quorum().to_vec(),
+            stored_writes: Vec::new(),
+            provenance: self.membership.provenance().clone(),
+            collected: self.garbage.record().all(),
+            reserved: journal.map_or(Stamp::NEVER, Journal::reserved),
+            epochs: facts.identity.epochs().clone(),
+            record_groups: journal.map_or(0, |journal| journal.counted().0),
+            common_version: self.peers.common_version(),
+            unfetched: self.catching_up.unfetched(facts),
+            fences: self.garbage.stored_fences().records().cloned().collect(),
+            stale_since_ms: None,
+            old_names: Default::default(),
+        }
+    }
+}
+
+/// The log.
+impl ReplicationEngine {
+    /// Takes the records that have to be appended to the log; `None` if there are none.
+    pub fn take_record_group(&mut self, keyspace: &Keyspace, now: Now) -> Option<RecordGroup> {
+        self.logs.close_batch(self.membership.cluster(&self.peers));
+        let journal = self.logs.journal.as_mut()?;
+        journal.reserve(keyspace.last_stamp(), stamp_clock_ms(keyspace, now));
+        self.garbage.log_old_names(journal);
+        let (state, identity) = (self.replica_state(), self.membership.identity());
+        let (stable, swept_ms) = self.garbage.collector().stable();
+        let claims = Claims {
+            drain: self.logs.outbound.batch_log().finished(),
+            holds: self.logs.versions.holds().clone(),
+            stable: (stable.clone(), swept_ms),
+            announced: Announced {
+                me: identity.is_open().then_some((identity.replica(), state.incarnation)),
+                members: self.membership.view().members().map(|entry| entry.node).collect(),
+            },
+        };
+        let journal = self.logs.journal.as_mut()?;
+        if journal.is_idle(&state) {
+            journal.skip_record_group(claims, &self.logs.progress);
+            return None;
+        }
+        let record_group = journal.close_record_group(state, claims);
+        self.logs.report_buffers();
+        Some(record_group)
+    }
+
+    /// Drains the store into the open batch, and copies that batch and the journal's records to the
+    /// redo file. Returns whether all writes, except those of a running script, now survive the end
+    /// of the process. The caller has passed each record group to [`RecordGroup::close_in`].
+    #[must_use]
+    pub fn write_redo<M: DerefMut<Target = [u8]>>(
+        &mut self,
+        keyspace: &Keyspace,
+        extent: DrainExtent,
+        redo: &mut RedoWriter<M>,
+        now: Now,
+    ) -> bool {
+        let (logs, is_whole) = (&mut self.logs, extent == DrainExtent::Whole);
+        if !logs.can_drain(extent) || !logs.logs_all() {
+            return false;
+        }
+        let (drain, cluster) = (logs.progress.begin(), self.membership.cluster(&self.peers));
+        logs.drain_to_open_batch(cluster, (keyspace, extent), self.moves.division(), now);
+        let (node, id) = (self.membership.settings().node, logs.outbound.appended() + 1);
+        let open = logs.outbound.open_batch();
+        let is_kept = logs.journal.as_ref().is_some_and(|it| it.keep_in(redo, node, id, open));
+        if is_kept && is_whole {
+            logs.progress.set_written(drain);
+        }
+        is_kept && (is_whole || keyspace.is_drained_beside_script())
+    }
+
+    /// Whether peers are waiting for records of this node to become durable.
+    pub fn wants_sync(&self) -> bool {
+        let (identity, logs) = (self.membership.identity(), &self.logs);
+        identity.is_open() && !logs.is_announced(identity)
+            || logs.is_sync_awaited()
+            // Under `appendfsync always`, a batch has to reach the disk before it is sent.
+            || logs.last_batch() > logs.last_sendable(identity)
+                && self.peers.outgoing_ids().next().is_some()
+            || self.leadership.awaits_disk(logs.stored_drain())
+            // The log still has a fence that has ended.
+            || logs.fenced_off().any(|node| !self.garbage.stored_fences().lacks(node))
+            || self.membership.wants_files_aside()
+            || self.peers.outgoing_ids().any(|(node, _)| !logs.may_send_to(node))
+    }
+
+    /// Reports that all record groups up to this one are durable.
+    pub fn note_durable(&mut self, record_group: u64) {
+        let (logs, settings) = (&mut self.logs, self.membership.settings());
+        let Some(journal) = &mut logs.journal else { return };
+        let fenced_off: Vec<_> = journal.fenced_off().collect();
+        if let Some(holds) = journal.note_durable(record_group, settings.is_alone(), &logs.progress)
+        {
+            logs.versions.persisted(holds);
+        }
+        // These nodes were refused until the end of their fence was durable.
+        for node in fenced_off.into_iter().filter(|it| logs.fenced_off().all(|still| still != *it))
+        {
+            self.peers.dial_now(node, self.ticks.last_ms());
+        }
+        let is_in_my_group = |node| self.membership.view().is_in_my_group(node);
+        let certain = logs.versions.certain(settings.survives);
+        self.peers.report_certain(certain, self.moves.is_in_step(), is_in_my_group);
+        self.ticks.wake_soon();
+    }
+
+    /// Switches an in-memory node to persistence from this time on, beginning with the next
+    /// snapshot. The node goes on reporting all that it has confirmed, because peers may have
+    /// dropped tombstones on that basis. `None` switches back, because the disk cannot be written.
+    pub fn switch_journal(&mut self, from_ms: Option<UnixMs>) {
+        self.membership.set_survives(from_ms.is_some());
+        let Some(from_ms) = from_ms else { return self.logs.journal = None };
+        self.logs.versions.persisted(self.logs.versions.holds().clone());
+        self.logs.journal.get_or_insert_default().note_admitted();
+        self.logs.suspend_journal(from_ms);
+    }
+}
+
+/// Snapshots.
+impl ReplicationEngine {
+    /// Whether a node without a log should take a snapshot, because much garbage, a fence or a node
+    /// that leaves waits for one. Less than `min_bytes` of new garbage is not worth it while
+    /// memory lasts.
+    pub fn needs_snapshot(&mut self, keyspace: &Keyspace, min_bytes: u64) -> bool {
+        self.logs.journal.as_ref().is_some_and(|journal| journal.awaits_snapshot)
+            || self.garbage.needs_snapshot(keyspace, min_bytes, facts!(self))
+    }
+
+    /// Prepares for a snapshot: the journal records the states of keys, and no tombstones are
+    /// dropped. Call this before [`ReplicationEngine::take_record_group`].
+    pub fn begin_snapshot(&mut self) {
+        self.garbage.set_snapshot_running(true);
+        self.logs.journal.iter_mut().for_each(Journal::begin_snapshot);
+    }
+
+    /// Ends a snapshot. If the snapshot `exists`, everything logged since it began survives a
+    /// crash.
+    pub fn end_snapshot(&mut self, exists: bool) {
+        self.garbage.set_snapshot_running(false);
+        let journal = self.logs.journal.as_mut().filter(|_| exists);
+        if let Some(logged) = journal.and_then(Journal::complete_snapshot) {
+            self.note_durable(logged);
+            self.membership.note_snapshot();
         }
     }
 }

@@ -1,157 +1,133 @@
-//! Drains the store into the open batch, and closes that batch.
+//! Turns this node's writes into batches.
 //!
-//! Drained writes are in no version vector until their batch is closed, just like undrained ones.
-//! But they no longer follow the store: they lack what is merged or dropped later. So the open
-//! batch is closed before a version report (R2), before a record group, before another batch, and
-//! before the keys that other groups get are chosen again.
+//! Both the peer thread and the disk thread drain the store. Otherwise a client that waits for the
+//! disk would also wait for the peer thread, which may be busy with a large merge. On a node
+//! without peers, the disk thread also ticks the engine.
 
 use super::ReplicationEngine;
 use crate::absence::window_bytes;
 use crate::caller::Now;
-use crate::journal::Journal;
-use crate::outbound::BatchContext;
-use crate::versions::VersionReports;
-use crate::wire::{EncodedFrame, Packet, Service, VersionVector};
+use crate::merging::MergedFrame;
+use crate::outbound::is_round_cheaper;
+use crate::wire::{Packet, Service};
 use headcount_store::{DrainExtent, Keyspace};
 
+/// A smaller window, as under a low `maxmemory`, could drop batches that wait for a bundle.
+const BUNDLING_WINDOW_BYTES: usize = 64 << 10;
+
 impl ReplicationEngine {
-    /// Drains local writes immediately, unless the journal is full.
-    pub fn flush(&mut self, keyspace: &Keyspace, now: Now) {
-        match self.durability().is_under_back_pressure() {
-            true => self.close_batch(),
-            false => self.drain(keyspace, now),
+    /// Drains local writes now, unless the journal is full. Beside a script, that leaves out the
+    /// shards which the script holds.
+    pub fn flush(&mut self, keyspace: &Keyspace, extent: DrainExtent, now: Now) {
+        match self.logs.can_drain(extent) {
+            true => self.drain_upto(keyspace, extent, now),
+            false => self.logs.close_batch(self.membership.cluster(&self.peers)),
         }
     }
 
-    /// Drains local writes, and asks the peers for the confirmations that clients wait for.
-    pub(super) fn flush_and_request_acks(&mut self, keyspace: &Keyspace, now: Now) {
-        // A client that begins to wait later may have written after the drain.
-        let can_drain = !self.durability().is_under_back_pressure();
-        let are_disks_awaited = can_drain && self.progress.take_disks_awaited();
-        let is_awaited = can_drain && self.progress.take_awaited();
-        self.flush(keyspace, now);
-        if is_awaited && self.notices.latest().service == Service::Ending {
-            // Other groups would otherwise find a gap at the end of this node's batch log.
-            self.outbound.request_all_acks();
-        } else if is_awaited {
-            self.outbound.request_acks();
-        }
-        if are_disks_awaited {
-            let (last, frame) =
-                (self.outbound.batch_log().last(), Packet::DiskRequest(()).to_frame());
-            let group = self.peers.iter_mut().filter(|(node, _)| self.view.is_in_my_group(**node));
-            group.for_each(|(_, peer)| peer.send_after(last, frame.clone()));
-        }
+    /// Drains all dirty keys into the batch log, even if the journal is full. No script may run.
+    pub(super) fn drain(&mut self, keyspace: &Keyspace, now: Now) {
+        self.drain_upto(keyspace, DrainExtent::Whole, now);
     }
 
-    /// Replaces [`ReplicationEngine::flush`] while a script runs, and drains the shards that the
-    /// script does not hold.
-    pub fn flush_beside_script(&mut self, keyspace: &Keyspace, now: Now) {
-        if self.durability().is_under_back_pressure() || self.is_next_batch_named {
-            return self.close_batch();
-        }
-        // This drain is never marked as finished, as dirty keys may be left. Clients wait for the
-        // next one.
-        self.progress.begin();
-        self.drain_to_batch_log(keyspace, DrainExtent::BesideScript, now);
-    }
-
-    /// Tells the store that it needs no tombstones, if no other node can have its data.
-    pub(super) fn note_unshared(&self, keyspace: &Keyspace) {
-        if self.settings().is_alone() && self.view.others().next().is_none() {
+    fn drain_upto(&mut self, keyspace: &Keyspace, extent: DrainExtent, now: Now) {
+        let (cluster, settings) =
+            (self.membership.cluster(&self.peers), self.membership.settings());
+        if extent == DrainExtent::Whole && self.membership.has_no_peer_ever() {
             keyspace.note_unshared();
         }
-    }
+        let drain = self.logs.drain(cluster, (keyspace, extent), self.moves.division(), now);
 
-    /// Drains all dirty keys into the batch log.
-    pub(super) fn drain(&mut self, keyspace: &Keyspace, now: Now) {
-        self.note_unshared(keyspace);
-        self.is_next_batch_named = false;
-        let drain = self.progress.begin();
-        self.drain_to_batch_log(keyspace, DrainExtent::Whole, now);
-        // The new batches contain the backup payloads that RESTORE has merged, so the upper bound
-        // has to cover these.
-        let mut merged = self.collector.record().take_merged();
-        merged.retain(|batch_log, _| *batch_log != self.me());
-        self.versions.expect(&merged);
-        self.outbound.finish_drain(drain);
-        // A node without peers need not keep batches for anybody.
-        let window_bytes = window_bytes(self.settings(), keyspace.memory.get());
-        if !keyspace.has_peers() || self.outbound.batch_log().bytes() > window_bytes {
-            self.trim_batch_log(keyspace, now);
+        // Batches for other regions wait for their bundle. Those with a limit do not, because
+        // limits overrun by what is on its way.
+        let window_bytes = window_bytes(settings, keyspace.memory.get());
+        let are_urgent = self.logs.outbound.take_has_limits()
+            || self.leadership.own_service() == Service::Ending
+            || window_bytes < BUNDLING_WINDOW_BYTES;
+        let is_in_my_group = |node| self.membership.view().is_in_my_group(node);
+        let batch_log = self.logs.outbound.batch_log();
+        self.ticks.wake_by(self.peers.release_bundles(batch_log, is_in_my_group, are_urgent, now));
+
+        // Beside a script dirty keys may be left, so clients have to wait for the next drain.
+        if extent == DrainExtent::Whole {
+            // The new batches contain the backup payloads that RESTORE has merged, so the upper
+            // bound has to cover these.
+            let mut merged = self.garbage.record().take_merged();
+            merged.retain(|batch_log, _| *batch_log != self.membership.identity().replica());
+            self.logs.versions.expect(&merged);
+            self.logs.outbound.finish_drain(drain);
+            // A node without peers need not keep batches for anybody.
+            if !keyspace.has_peers() || self.logs.outbound.batch_log().bytes() > window_bytes {
+                let cluster = self.membership.cluster(&self.peers);
+                self.logs.trim(cluster, self.garbage.fenced_off(), keyspace, now);
+            }
         }
     }
 
-    fn drain_to_batch_log(&mut self, keyspace: &Keyspace, extent: DrainExtent, now: Now) {
-        if keyspace.has_dirty() || self.outbound.open_batch().is_some() {
-            let ReplicationEngine { identity, versions, view, peers, .. } = self;
-            let reports = VersionReports { identity, versions, view, peers };
-            self.outbound.discard_confirmed(|within| reports.all_hold(within));
-            self.drain_to_open_batch(keyspace, extent, now);
-            self.close_batch();
-        } else {
-            self.outbound.free_buffers();
+    /// Drains this tick's writes, asks for the confirmations that clients wait for, and goes on
+    /// with the batches and rounds of peers that have had to wait.
+    pub(super) fn exchange_batches(&mut self, keyspace: &Keyspace, now: Now) {
+        let facts = facts!(self);
+        let data_age_ms = || self.catching_up.data_age_ms(facts, now);
+        self.garbage.review_repeats(keyspace, data_age_ms, facts, now);
+        let mut merged = MergedFrame::default();
+        let delayed = self.merger.take_delayed();
+        if !delayed.is_empty() {
+            self.merger.merge(&mut target!(self, keyspace, now), &delayed, &mut merged);
         }
-        self.release_bundles(keyspace, now);
-        // The journal may also have grown by batches of peers.
-        self.report_buffers();
+        self.note_merged(keyspace, &merged, Default::default, now);
+        self.garbage.give_up_fences_for_backup(now);
+        self.garbage.continue_flush(keyspace, facts!(self), now);
+
+        // A client that begins to wait later may have written after the drain.
+        let can_drain = !self.logs.is_under_back_pressure();
+        let are_disks_awaited = can_drain && self.logs.progress.take_disks_awaited();
+        let is_awaited = can_drain && self.logs.progress.take_awaited();
+        self.flush(keyspace, DrainExtent::Whole, now);
+        if is_awaited && self.leadership.own_service() == Service::Ending {
+            // Other groups would otherwise find a gap at the end of this node's batch log.
+            self.logs.outbound.request_all_acks();
+        } else if is_awaited {
+            self.logs.outbound.request_acks();
+        }
+        if self.logs.outbound.batch_log().is_freeing() {
+            let cluster = self.membership.cluster(&self.peers);
+            self.logs.trim(cluster, self.garbage.fenced_off(), keyspace, now);
+        }
+
+        let (batch_log, page) = (self.logs.outbound.batch_log(), self.membership.settings().page);
+        let last = self.logs.last_sendable(self.membership.identity()).min(batch_log.last());
+        for (node, peer) in self.peers.iter_mut() {
+            let is_in_my_group = self.membership.view().is_in_my_group(*node);
+            if are_disks_awaited && is_in_my_group {
+                peer.send_after(batch_log.last(), Packet::DiskRequest(()).to_frame());
+            }
+            // A peer pulls what would take long to reach it in batches, if that costs much less.
+            let is_cheaper = |first| {
+                is_in_my_group
+                    && is_round_cheaper((batch_log, first), keyspace, page, &mut self.rng)
+            };
+            if peer.skip_backlog((batch_log, last), is_cheaper, now) {
+                tracing::debug!("Node {node:08x} lags, and fetches the present states of its keys");
+            }
+        }
+        self.release_frames(keyspace, now);
+        self.receive_deferred_roots(keyspace, now);
+        self.peers.advance_rounds(keyspace, now);
     }
 
-    /// Adds the dirty keys to the open batch.
-    pub(super) fn drain_to_open_batch(
-        &mut self,
-        keyspace: &Keyspace,
-        extent: DrainExtent,
-        now: Now,
-    ) {
-        if !keyspace.has_dirty() {
+    /// Lists up to `budget` tombstones of the GC epoch that is being closed. Once all are listed,
+    /// this drains them and closes the GC epoch.
+    pub(super) fn close_gc_epoch(&mut self, keyspace: &Keyspace, budget: usize, now: Now) {
+        let Some(listed) = self.garbage.list_some(keyspace, budget, facts!(self), now) else {
             return;
+        };
+        let before = self.logs.last_batch();
+        self.drain(keyspace, now);
+        if self.garbage.needs_batch_for(&listed) && self.logs.last_batch() == before {
+            let cluster = self.membership.cluster(&self.peers);
+            self.logs.append_empty_batch(cluster, keyspace, self.moves.division(), now);
         }
-        self.progress.copies.begin();
-        let context =
-            BatchContext { keyspace, me: self.me(), division: self.moves.division(), now };
-        let needs_states =
-            keyspace.has_peers() || self.journal.as_ref().is_none_or(Journal::has_states);
-        let frames = self.outbound.drain(&context, extent, needs_states);
-        self.record_batches(&frames);
-        self.report_buffers();
-        self.progress.copies.end();
-    }
-
-    /// Appends the open batch to the batch log and to the journal.
-    pub(super) fn close_batch(&mut self) {
-        if self.outbound.open_batch().is_some() {
-            self.progress.copies.begin();
-            let frame = self.outbound.close_batch();
-            self.record_batches(frame.as_slice());
-            self.report_buffers();
-            self.progress.copies.end();
-        }
-    }
-
-    /// Publishes how much memory only waits for the disk or for peers.
-    pub(super) fn report_buffers(&self) {
-        let buffer_bytes = self.outbound.buffer_bytes() + self.durability().journal_bytes();
-        let window_bytes = self.outbound.batch_log().bytes();
-        self.progress.set_buffer_bytes(buffer_bytes);
-        self.progress.set_window_bytes(window_bytes);
-    }
-
-    /// Records new batches of this node in the journal and in its version vectors.
-    pub(super) fn record_batches(&mut self, frames: &[EncodedFrame]) {
-        if frames.is_empty() {
-            return;
-        }
-        if let Some(journal) = &mut self.journal {
-            let node = self.identity.settings().node;
-            frames.iter().for_each(|frame| journal.own(node, frame));
-        }
-        self.assert_only_writer(frames.len() as u64);
-        self.versions.wrote(self.identity.replica(), self.outbound.batch_log().last());
-        let keys = self.outbound.take_atomic_keys();
-        if !keys.is_empty() && !self.settings().is_alone() {
-            let within = VersionVector::from([(self.me(), self.outbound.batch_log().last())]);
-            self.recent_merges.note(&within, keys);
-        }
+        self.garbage.close(keyspace, listed, facts!(self));
     }
 }

@@ -70,13 +70,16 @@ impl Pair {
     fn connect(&mut self) {
         let now = at(self.elapsed_ms);
         for (from, to) in [(0, 1), (1, 0)] {
-            let greeting = self.engines[from].handshakes().greeting();
-            let (mut acceptor, connection) = (self.engines[to].handshakes(), from as u64);
+            let greeting = self.engines[from].greeting();
+            let (acceptor, connection) = (&mut self.engines[to], from as u64);
             let answer = acceptor.greeting();
-            let resume = acceptor.accept(connection, greeting, now).expect("admission");
+            let resume = acceptor
+                .accept(connection, greeting, crate::Arrival::Direct, now)
+                .expect("admission");
             let address = answer.address.clone();
-            let mut dialler = self.engines[from].handshakes();
-            dialler.opened(connection, &address, answer, resume, now).expect("a connection");
+            self.engines[from]
+                .opened(connection, &address, answer, resume, now)
+                .expect("a connection");
         }
     }
 
@@ -86,7 +89,7 @@ impl Pair {
             self.elapsed_ms += 5;
             let (now, connection) = (at(self.elapsed_ms), from as u64);
             self.engines[from].tick(&self.stores[from], now);
-            while let Some(frame) = self.engines[from].traffic().next_frame(connection) {
+            while let Some(frame) = self.engines[from].next_frame(connection) {
                 let mut reader = FrameReader::new(FRAME_BYTES_MAX);
                 reader.push(&frame.encode(0));
                 let frame = reader.next_frame().expect("a valid frame").expect("a whole frame");

@@ -1,10 +1,12 @@
-//! Connects the recorder of events (`recorder`) with the other parts of the engine.
+//! Gives the recorder of events (`recorder`) its facts, and carries out its effects.
 
 use super::ReplicationEngine;
 use crate::caller::Now;
-use crate::peers::{PeerState, QueuedKind};
-use crate::recorder::{EventRecorder, GroupPeer, RecorderEffect, RecorderFacts};
-use crate::wire::{Packet, PollAnswer, RecorderMessage, Service, VersionVector, vector};
+use crate::facts::Facts;
+use crate::leadership::Leadership;
+use crate::peers::PeerState;
+use crate::recorder::{GroupPeer, RecorderEffect, RecorderFacts};
+use crate::wire::{PollAnswer, RecorderMessage, Service, VersionVector, vector};
 use headcount_base::{NodeId, UnixMs};
 use headcount_store::Keyspace;
 
@@ -12,34 +14,38 @@ use headcount_store::Keyspace;
 const CLOCK_SLACK_MS_MIN: u64 = 100;
 
 impl ReplicationEngine {
-    /// Advances the recorder, and carries out its effects. No script may run.
     pub(super) fn advance_recorder(&mut self, keyspace: &Keyspace, now: Now) {
         if !keyspace.has_peers() || self.recorder.is_idle(keyspace) {
             return;
         }
-        let effects = self.with_recorder(now, |recorder, facts| recorder.advance(keyspace, facts));
-        if effects
-            .iter()
-            .any(|it| matches!(it, RecorderEffect::Send(_, RecorderMessage::Question(_))))
-        {
+        let facts = recorder_facts(facts!(self), &self.leadership, now);
+        let (effects, me) = (self.recorder.advance(keyspace, &facts), facts.node);
+        let asks = |it: &_| matches!(it, RecorderEffect::Send(_, RecorderMessage::Question(_)));
+        if effects.iter().any(asks) {
             self.drain(keyspace, now);
-            self.recorder.note_drained((self.me(), self.outbound.batch_log().last()));
+            self.recorder
+                .note_drained((self.membership.identity().replica(), self.logs.last_batch()));
         }
         for effect in effects {
-            match effect {
-                RecorderEffect::Send(node, message) => {
-                    self.send_to_recorder(keyspace, node, message, now)
-                }
+            let (nodes, message) = match effect {
+                RecorderEffect::Send(node, message) => (vec![node], message),
                 RecorderEffect::Post(group, parcel) => {
-                    let members = self.view.members().map(|entry| entry.node);
-                    let nodes =
-                        members.filter(|node| self.view.slot_map().group_of(*node) == group);
-                    for node in nodes.collect::<Vec<_>>() {
-                        let parcel = RecorderMessage::Parcel(parcel.clone());
-                        self.send_to_recorder(keyspace, node, parcel, now);
-                    }
+                    let view = self.membership.view();
+                    let members = view.members().map(|entry| entry.node);
+                    let nodes = members.filter(|node| view.slot_map().group_of(*node) == group);
+                    (nodes.collect(), RecorderMessage::Parcel(parcel))
                 }
-                RecorderEffect::Fetch(node) => self.peers.compare_after(node, now),
+                RecorderEffect::Fetch(node) => {
+                    self.peers.compare_after(node, now);
+                    continue;
+                }
+            };
+            for (message, node) in std::iter::repeat_n(message, nodes.len()).zip(nodes) {
+                // A feed may have moved to this group while events waited for it.
+                match node == me {
+                    true => self.receive_for_recorder(keyspace, node, message, now),
+                    false => self.peers.send_to_recorder(node, message, self.logs.last_batch()),
+                }
             }
         }
     }
@@ -51,103 +57,68 @@ impl ReplicationEngine {
         message: RecorderMessage,
         now: Now,
     ) {
-        match message {
-            RecorderMessage::Question(poll) => {
-                return self.answer_poll(keyspace, node, poll, now);
-            }
-            RecorderMessage::Answer(_)
-            | RecorderMessage::Parcel(_)
-            | RecorderMessage::FeedQuery(_) => self.ticks.wake_now(now),
-            RecorderMessage::Fitness(_)
-            | RecorderMessage::Receipt(_)
-            | RecorderMessage::Restored(_)
-            | RecorderMessage::FeedPage(_) => {}
+        use RecorderMessage::{Answer, FeedQuery, Parcel, Question};
+        if matches!(message, Answer(_) | Parcel(_) | FeedQuery(_)) {
+            self.ticks.wake_now(now);
         }
-        self.with_recorder(now, |recorder, facts| recorder.receive(keyspace, node, message, facts));
-    }
-
-    /// Answers the question of a poll, after all writes so far (E4).
-    fn answer_poll(&mut self, keyspace: &Keyspace, node: NodeId, poll: u64, now: Now) {
-        if self.durability().is_under_back_pressure() {
-            return;
-        }
-        let is_yes = self.with_recorder(now, |recorder, facts| recorder.vote(node, facts));
-        self.drain(keyspace, now);
-        let of_group = |vector: &VersionVector| {
-            // The recorder has the batch logs that have ended as far as it has reported them.
-            let mut held = self.reports().of(node).map(|it| it.holds.clone()).unwrap_or_default();
-            let mut vector = vector::beyond(vector, &held.take_history());
-            vector.retain(|batch_log, _| self.view.is_in_my_group(batch_log.node_id()));
-            vector
+        let facts = recorder_facts(facts!(self), &self.leadership, now);
+        let Question(poll) = message else {
+            return self.recorder.receive(keyspace, node, message, &facts);
         };
-        let (holds, may) = (of_group(self.versions.holds()), of_group(self.versions.may()));
-        let is_restoring = keyspace.recording.is_restoring(now.wall_ms.get());
-        let answer = PollAnswer { poll, is_yes, is_restoring, wall_ms: now.wall_ms, holds, may };
-        self.send_to_recorder(keyspace, node, RecorderMessage::Answer(answer), now);
-    }
-
-    fn send_to_recorder(
-        &mut self,
-        keyspace: &Keyspace,
-        node: NodeId,
-        message: RecorderMessage,
-        now: Now,
-    ) {
-        // A feed may have moved to this group while events waited for it.
-        if node == self.settings().node {
-            return self.receive_for_recorder(keyspace, node, message, now);
-        }
-        let Some(peer) = self.peers.get_mut(&node) else { return };
-        let frame = |message| Packet::Recorder(message).to_frame();
-        match message {
-            RecorderMessage::Question(_) | RecorderMessage::Answer(_) => {
-                peer.send_after(self.outbound.batch_log().last(), frame(message));
-            }
-            RecorderMessage::Parcel(_) => peer.send_latest(QueuedKind::Parcel, frame(message)),
-            RecorderMessage::FeedPage(_) => peer.send_latest(QueuedKind::FeedPage, frame(message)),
-            _ => peer.send_if_room(frame(message)),
+        if !self.logs.is_under_back_pressure() {
+            let is_yes = self.recorder.vote(node, &facts);
+            // The answer follows all writes so far (E4).
+            self.drain(keyspace, now);
+            let (holds, may) = unreported_to(node, facts!(self));
+            let is_restoring = keyspace.recording.is_restoring(now.wall_ms.get());
+            let answer =
+                PollAnswer { poll, is_yes, is_restoring, wall_ms: now.wall_ms, holds, may };
+            self.peers.send_to_recorder(node, Answer(answer), self.logs.last_batch());
         }
     }
+}
 
-    fn with_recorder<R>(
-        &mut self,
-        now: Now,
-        call: impl FnOnce(&mut EventRecorder, &RecorderFacts<'_>) -> R,
-    ) -> R {
-        let (limits, silence_ms) = (self.silence_limits(), |ms| self.ticks.silence_ms(ms, now));
-        let facts_of = |(node, peer): (NodeId, &PeerState)| GroupPeer {
-            node,
-            is_up: peer.is_responsive(limits, silence_ms, now),
-            replica: peer.replica(),
-            wall_ms: peer.clock.offset.peer_ms(now),
-            compared_ms: peer.sync.compared_ms(),
-        };
-        let members = self.other_members().filter(|(node, _)| self.view.is_in_my_group(*node));
-        let hold =
-            self.durability().is_under_back_pressure().then(|| "the disk is too slow".to_owned());
-        let undelivered_slots = self.moves.undelivered_slots();
-        let old_groups = self.moves.old_groups().iter().map(|group| {
-            let is_member = |(node, _): &(NodeId, _)| self.view.slot_map().group_of(*node) == group;
-            self.other_members().filter(is_member).map(facts_of).collect()
-        });
-        let joined_ms = self.view.members().map(|entry| entry.incarnation).max();
-        let settings = self.identity.settings();
-        let facts = RecorderFacts {
-            node: settings.node,
-            service: self.departure.map_or(self.notices.latest().service, |_| Service::Ending),
-            group: &settings.group,
-            peers: members.map(facts_of).collect(),
-            roster: &self.roles.roster,
-            slot_map: self.view.slot_map(),
-            undelivered_slots,
-            old_groups: old_groups.collect(),
-            joined_ms: joined_ms.filter(|_| self.view.slot_map().is_divided()).map(UnixMs::new),
-            holds: self.versions.holds(),
-            hold,
-            clock_slack_ms: settings.clock_warning_ms.max(CLOCK_SLACK_MS_MIN),
-            silent_ms: self.silent_ms(),
-            now,
-        };
-        call(&mut self.recorder, &facts)
+/// What this node holds and may have of its group's batch logs. Batch logs that have ended are left
+/// out as far as the `recorder` has reported them.
+fn unreported_to(recorder: NodeId, facts: Facts) -> (VersionVector, VersionVector) {
+    let mut held = facts.reports().of(recorder).map(|it| it.holds.clone()).unwrap_or_default();
+    let ended = held.take_history();
+    let of_group = |all: &VersionVector| {
+        let mut rest = vector::beyond(all, &ended);
+        rest.retain(|batch_log, _| facts.view.is_in_my_group(batch_log.node_id()));
+        rest
+    };
+    (of_group(facts.versions().holds()), of_group(facts.versions().may()))
+}
+
+fn recorder_facts<'a>(facts: Facts<'a>, leadership: &'a Leadership, now: Now) -> RecorderFacts<'a> {
+    let (settings, slot_map) = (facts.settings(), facts.view.slot_map());
+    let silence_ms = |away_ms| facts.ticks.silence_ms(away_ms, now);
+    let describe = |(node, peer): (&NodeId, &PeerState)| GroupPeer {
+        node: *node,
+        is_up: peer.is_responsive(facts.peers.silence_limits(), silence_ms, now),
+        replica: peer.replica(),
+        wall_ms: peer.clock.offset.peer_ms(now),
+        compared_ms: peer.sync.compared_ms(),
+    };
+    let of_group = |group: &str| {
+        facts.peers.iter().filter(|it| slot_map.group_of(*it.0) == group).map(describe).collect()
+    };
+    let joined_ms = facts.view.members().map(|entry| entry.incarnation).max();
+    RecorderFacts {
+        node: settings.node,
+        service: if facts.is_departing { Service::Ending } else { leadership.own_service() },
+        group: &settings.group,
+        peers: facts.group().map(|(node, peer)| describe((&node, peer))).collect(),
+        roster: leadership.roster(),
+        slot_map,
+        undelivered_slots: facts.moves.undelivered_slots(),
+        old_groups: facts.moves.old_groups().iter().map(|group| of_group(group)).collect(),
+        joined_ms: joined_ms.filter(|_| slot_map.is_divided()).map(UnixMs::new),
+        holds: facts.versions().holds(),
+        hold: facts.logs.is_under_back_pressure().then(|| "the disk is too slow".to_owned()),
+        clock_slack_ms: settings.clock_warning_ms.max(CLOCK_SLACK_MS_MIN),
+        silent_ms: settings.silent_ms(),
+        now,
     }
 }

@@ -451,7 +451,11 @@ impl Moves {
         self.table.publish(slot_map, &HandOverState { step: self.step, one_way }, group);
     }
 
-    pub(crate) fn one_way(&mut self) -> Option<&mut OneWayHandOver> {
+    pub(crate) fn one_way(&self) -> Option<&OneWayHandOver> {
+        self.one_way.as_ref()
+    }
+
+    pub(crate) fn one_way_mut(&mut self) -> Option<&mut OneWayHandOver> {
         self.one_way.as_mut()
     }
 

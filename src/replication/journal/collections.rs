@@ -1,7 +1,7 @@
 //! The records of garbage collection, which replaying the merges would not repeat.
 
 use super::{DROPPED, JournalRecord, STABLE};
-use crate::garbage::CollectorStep;
+use crate::tombstones::CollectorStep;
 use headcount_base::codec::Malformed;
 use headcount_base::{Name, Replica, Stamp, Tag, UnixMs};
 use headcount_crdt::Dropped;

@@ -22,8 +22,8 @@ pub(crate) use kinds::*;
 pub use replica_state::ReplicaState;
 pub(crate) use replica_state::{CannotResume, Unfetched, first_stamp};
 
-use super::garbage::CollectorStep;
 use super::progress::DrainProgress;
+use super::tombstones::CollectorStep;
 use super::wire::batch::Deltas;
 use super::wire::vector::covers;
 use super::wire::{EncodedFrame, NamesPage, PeerFrame, VersionVector};

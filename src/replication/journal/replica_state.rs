@@ -110,7 +110,7 @@ impl ReplicaState {
     }
 
     /// Encodes this state as a self-contained journal record.
-    pub(crate) fn record(&self) -> JournalRecord {
+    pub fn record(&self) -> JournalRecord {
         let mut payload = postcard::to_stdvec(self).unwrap_or_default();
         if !self.slot_map.is_divided() {
             return self.finish(REPLICA_STATE, payload, true);

@@ -53,7 +53,7 @@ impl PeerTable {
 
     /// Returns the median of the wall clocks of this node and of all peers that were heard from
     /// recently.
-    pub(crate) fn median_clock(&self, now: Now) -> Option<MedianClock> {
+    pub fn median_clock(&self, now: Now) -> Option<MedianClock> {
         MedianClock::of(self.clocks_ms(now).chain([now.system_ms]).map(UnixMs::get).collect())
     }
 

@@ -9,16 +9,17 @@ use rand::rngs::SmallRng;
 use std::collections::BTreeMap;
 
 impl PeerTable {
-    /// Adds an address that the configuration names.
-    pub(crate) fn add_seed(&mut self, address: &str) {
-        self.dials.add_seed(address);
+    /// Dials the addresses that the configuration names.
+    pub(crate) fn set_seeds(&mut self, seeds: &[String]) {
+        seeds.iter().for_each(|seed| self.dials.add_seed(seed));
+        self.seeds = seeds.to_vec();
     }
 
-    /// Adds an address named by an operator, to be dialled at once. Returns false if the node that
-    /// answers there is connected already.
-    pub(crate) fn meet(&mut self, address: &str) -> bool {
-        let of_nodes = &self.of_nodes;
-        self.dials.meet(address, |node| is_dialled(of_nodes, node))
+    /// Dials an address at once, for CLUSTER MEET. Returns false if the node that answers there is
+    /// connected already.
+    pub fn meet(&mut self, address: &str) -> bool {
+        self.wants_tick = true;
+        self.dials.meet(address, |node| is_dialled(&self.of_nodes, node))
     }
 
     /// Dials a node that is not in the view, until the view says that it is no member.
@@ -26,10 +27,13 @@ impl PeerTable {
         self.dials.add_member(address, node);
     }
 
-    /// Undoes [`PeerTable::meet`]. The address is still dialled if a member announces it.
-    pub(crate) fn unmeet(&mut self, address: &str) {
-        let of_member = self.values().any(|peer| peer.address() == address);
-        self.dials.unmeet(address, of_member);
+    /// Undoes [`PeerTable::meet`] for an address to which a host name no longer resolves. The
+    /// address is still dialled if the configuration names it or a member announces it.
+    pub fn unmeet(&mut self, address: &str) {
+        if !self.seeds.iter().any(|seed| seed == address) {
+            let of_member = self.values().any(|peer| peer.address() == address);
+            self.dials.unmeet(address, of_member);
+        }
     }
 
     /// Whether there is any address to dial.
@@ -49,9 +53,12 @@ impl PeerTable {
         unmet.count() <= self.of_nodes.len()
     }
 
-    /// Records that nothing listens at an address. Returns whether a peer is lost by that.
-    pub(crate) fn note_vacant(&mut self, address: &str) -> bool {
-        self.values_mut().filter(|peer| peer.address() == address).any(PeerState::note_vacant)
+    /// Records that a dial was refused, or closed without an answer: the node's process has ended.
+    pub fn note_vacant(&mut self, address: &str) {
+        let mut there = self.of_nodes.values_mut().filter(|peer| peer.address() == address);
+        let is_lost = there.any(PeerState::note_vacant);
+        self.counts.vacated += u64::from(is_lost);
+        self.wants_tick |= is_lost;
     }
 
     /// Ends the pause before the next dial of a node.
@@ -60,15 +67,15 @@ impl PeerTable {
     }
 
     /// Returns the addresses to dial now. Each is returned again, with backoff, until a connection
-    /// to it is open. Time before `woke_ms`, when this node was stalled, is no silence of a peer.
-    pub(crate) fn take_dials(&mut self, woke_ms: MonoMs, now: Now) -> Vec<Dial> {
+    /// to it is open.
+    pub(crate) fn take_dials(&mut self, now: Now) -> Vec<Dial> {
         let of_nodes = &self.of_nodes;
         let due = self.dials.due(now.mono_ms, |node| is_dialled(of_nodes, node));
         for address in &due {
             let Some((&node, _)) = self.iter().find(|(_, it)| it.address() == address) else {
                 continue;
             };
-            let has_relay = !self.relays_to(node, woke_ms, now).is_empty();
+            let has_relay = !self.relays_to(node, now).is_empty();
             self.get_mut(&node).into_iter().for_each(|peer| peer.note_dial(has_relay));
         }
         due.into_iter().map(|address| Dial { address }).collect()
@@ -87,10 +94,11 @@ impl PeerTable {
     /// Schedules the next attempt at an address where no node has answered, or one has refused.
     pub(crate) fn not_reached(&mut self, address: &str, now: Now, rng: &mut SmallRng) {
         self.dials.failed(address, now.mono_ms, rng);
+        self.wants_tick = true;
     }
 
     /// Records that an attempt has failed, and why if a node has refused it.
-    pub(crate) fn set_refusal(&mut self, address: &str, refusal: Option<String>) {
+    pub fn set_refusal(&mut self, address: &str, refusal: Option<String>) {
         self.dials.set_refusal(address, refusal);
     }
 

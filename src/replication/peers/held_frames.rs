@@ -1,9 +1,9 @@
 //! The frames of a connection that wait for a third node's multi-key commands
-//! (`engine::held_frames`).
+//! (see `holding`).
 
 use crate::caller::Now;
-use crate::wire::VersionVector;
-use crate::wire::message::{ControlMessage, KIND_CONTROL};
+use crate::wire::message::{ControlMessage, KIND_CONTROL, SyncReply};
+use crate::wire::{Packet, VersionVector};
 use headcount_base::MonoMs;
 use std::collections::VecDeque;
 
@@ -16,6 +16,27 @@ pub(crate) struct HeldFrame {
     pub(crate) kind: u8,
     pub(crate) payload: Vec<u8>,
     arrived_ms: MonoMs,
+}
+
+impl HeldFrame {
+    /// Whether the frame has states, or belongs to the states that follow it.
+    pub(crate) fn is_merged(&self) -> bool {
+        match (self.kind == KIND_CONTROL).then(|| ControlMessage::read(&self.payload)).flatten() {
+            Some(ControlMessage::Gossip(bytes)) => matches!(Packet::read(&bytes), Packet::Marks(_)),
+            Some(ControlMessage::Answer(answer)) => matches!(answer.what, SyncReply::Large(_)),
+            other => other.is_none(),
+        }
+    }
+}
+
+/// Whether a frame has to be handled after the batches that came before it.
+pub(crate) fn follows_batches(kind: u8, payload: &[u8]) -> bool {
+    match (kind == KIND_CONTROL).then(|| ControlMessage::read(payload)).flatten() {
+        Some(ControlMessage::Ack(_) | ControlMessage::View(_) | ControlMessage::Ask(_)) => false,
+        Some(ControlMessage::Gossip(bytes)) => Packet::read(&bytes).follows_batches(),
+        Some(ControlMessage::Answer(answer)) => !matches!(answer.what, SyncReply::Commands { .. }),
+        Some(ControlMessage::VersionReport(_) | ControlMessage::Leaving) | None => true,
+    }
 }
 
 /// The held frames, in their order.

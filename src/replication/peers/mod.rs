@@ -10,38 +10,50 @@ mod clocks;
 mod connection;
 mod dial_scheduler;
 mod dialling;
+mod effects;
 mod freshness;
 mod held_frames;
+mod holding;
 mod peer;
 mod position;
 mod regions;
 mod remote;
+mod reported;
 mod rounds;
+mod traffic;
 mod tunnels;
 
 pub use clock_offset::ClockOffset;
 pub(crate) use connection::QueuedKind;
-pub(crate) use held_frames::{HeldFrame, HeldFrames};
+pub(crate) use effects::PeerEffect;
+pub(crate) use held_frames::{HeldFrame, HeldFrames, follows_batches};
+pub(crate) use holding::KnownCommands;
 pub(crate) use peer::{ArrivedReport, PeerState, boots_digest};
 pub(crate) use regions::{Distance, SilenceLimits, Source};
+pub(crate) use reported::UrgentFacts;
 
+use super::anti_entropy::DeferredRoots;
 use super::caller::{ConnectionId, Now};
-use super::wire::{EncodedFrame, HealthReport, Notice, PeerRefusal, Place, ProtocolVersion};
+use super::settings::ReplicationSettings;
+use super::wire::{EncodedFrame, Notice, PeerRefusal, Place, ProtocolVersion};
 use dial_scheduler::DialScheduler;
 use headcount_base::{MonoMs, Name, NodeId, Replica};
-use std::collections::BTreeMap;
+use reported::Reported;
+use std::collections::{BTreeMap, BTreeSet};
 
 const SILENT: &str = "the peer is silent";
 
-/// All peers, by node id.
+/// All other members, by node id.
 #[derive(Debug, Default)]
-pub(crate) struct PeerTable {
+pub struct PeerTable {
     of_nodes: BTreeMap<NodeId, PeerState>,
     /// The node id for each connection, from its admission until its owner reports it as closed.
     /// The peer may have detached the connection before that.
     nodes_of_connections: BTreeMap<ConnectionId, NodeId>,
     /// The addresses to dial.
     dials: DialScheduler,
+    /// The addresses that the configuration names.
+    seeds: Vec<String>,
     /// Connections that the owner of the sockets has to close, each with the reason for the log.
     closings: Vec<(ConnectionId, String)>,
     /// No round begins before this time.
@@ -53,10 +65,20 @@ pub(crate) struct PeerTable {
     bundles_due_ms: MonoMs,
     /// When a silent peer has to be reached through a tunnel.
     ways_due_ms: MonoMs,
+    /// When this node last resumed after a stall. The time before that is no silence of a peer.
+    woke_ms: MonoMs,
+    limits: SilenceLimits,
+    /// The peers of which frames may be held.
+    holding: BTreeSet<NodeId>,
+    /// The messages of rounds that wait until this node has computed its fingerprints.
+    pub(crate) deferred_roots: DeferredRoots,
+    reported: Reported,
+    /// Whether something has changed since the last tick that the next one has to act on.
+    pub(crate) wants_tick: bool,
     counts: PeerCounts,
 }
 
-/// Statistics for INFO.
+/// Counts of events since this node's start.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct PeerCounts {
     /// Number of anti-entropy rounds that have begun.
@@ -67,6 +89,8 @@ pub(crate) struct PeerCounts {
     pub(crate) keys_pulled: u64,
     /// Number of frames that were refused because their stamps were too far ahead.
     pub(crate) refused_stamps: u64,
+    /// How often a peer was lost because nothing listened at its address.
+    pub(crate) vacated: u64,
 }
 
 impl PeerTable {
@@ -76,6 +100,40 @@ impl PeerTable {
 
     pub(crate) fn get_mut(&mut self, node: &NodeId) -> Option<&mut PeerState> {
         self.of_nodes.get_mut(node)
+    }
+
+    /// Changes a peer, if there is one with this node id.
+    pub(crate) fn with(&mut self, node: NodeId, change: impl FnOnce(&mut PeerState)) {
+        if let Some(peer) = self.get_mut(&node) {
+            change(peer);
+        }
+    }
+
+    /// Takes over the timeouts of the settings, and the time at which this node last resumed after
+    /// a stall. Each tick begins with this.
+    pub(crate) fn begin_tick(&mut self, settings: &ReplicationSettings, woke_ms: MonoMs) {
+        let near_ms = settings.silent_ms();
+        self.limits = SilenceLimits { near_ms, far_ms: near_ms.max(settings.node_timeout_ms) };
+        self.woke_ms = woke_ms;
+    }
+
+    pub(crate) fn silence_limits(&self) -> SilenceLimits {
+        self.limits
+    }
+
+    /// Updates whether each peer counts as connected, silent or lost. A peer is lost after
+    /// `failover_ms` of silence. `silence_ms` tells how much of an absence this node has witnessed.
+    pub(crate) fn review_contacts(
+        &mut self,
+        failover_ms: u64,
+        silence_ms: impl Fn(u64) -> u64,
+        now: Now,
+    ) {
+        for peer in self.of_nodes.values_mut() {
+            let is_responsive = peer.is_responsive(self.limits, &silence_ms, now);
+            peer.contact =
+                peer.review_contact(is_responsive, |ms| silence_ms(ms) >= failover_ms, now);
+        }
     }
 
     /// The peer for which a connection was admitted, with its node id.
@@ -94,7 +152,7 @@ impl PeerTable {
         self.of_nodes.entry(node).or_insert_with(|| PeerState::new(address, now))
     }
 
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (&NodeId, &PeerState)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&NodeId, &PeerState)> + Clone {
         self.of_nodes.iter()
     }
 
@@ -116,7 +174,7 @@ impl PeerTable {
     }
 
     /// Iterates over the connections on which this node sends, each with the node id of its peer.
-    pub(crate) fn outgoing_ids(&self) -> impl Iterator<Item = (NodeId, ConnectionId)> {
+    pub fn outgoing_ids(&self) -> impl Iterator<Item = (NodeId, ConnectionId)> {
         self.iter().filter_map(|(node, peer)| Some((*node, peer.outgoing_id()?)))
     }
 
@@ -157,13 +215,6 @@ impl PeerTable {
         }
     }
 
-    /// The peers' recent health reports, by node id.
-    pub(crate) fn health_reports(&self, now: Now) -> BTreeMap<NodeId, HealthReport> {
-        let health_report =
-            |(node, peer): (&NodeId, &PeerState)| Some((*node, peer.health_report(now)?.clone()));
-        self.iter().filter_map(health_report).collect()
-    }
-
     /// Whether an anti-entropy round with any peer is in progress.
     pub(crate) fn are_syncing(&self) -> bool {
         self.values().any(|peer| peer.sync.is_pulling())
@@ -191,8 +242,9 @@ impl PeerTable {
     }
 
     /// When the next acknowledgement, bundle, dial, tunnel or closing of a silent connection is due
-    /// (monotonic ms). The arguments are those of [`PeerTable::close_silent`].
-    pub(crate) fn deadline_ms(&self, limits: SilenceLimits, woke_ms: MonoMs) -> MonoMs {
+    /// (monotonic ms).
+    pub(crate) fn deadline_ms(&self) -> MonoMs {
+        let PeerTable { limits, woke_ms, .. } = *self;
         let of_peer = |peer: &PeerState| peer.ack_due_ms().min(peer.silent_at_ms(limits, woke_ms));
         self.values()
             .map(of_peer)
@@ -226,11 +278,6 @@ impl PeerTable {
         let Some(peer) = self.get_mut(&node) else { return };
         let connection = peer.incoming_id().inspect(|connection| _ = peer.closed(*connection));
         self.close(connection, why);
-    }
-
-    /// Returns the connections to close, each with the reason for the log.
-    pub(crate) fn take_closings(&mut self) -> Vec<(ConnectionId, String)> {
-        std::mem::take(&mut self.closings)
     }
 
     /// Closes the connections with a node and discards its version report.
@@ -280,9 +327,11 @@ impl PeerTable {
         }
     }
 
-    /// Closes the connections of peers that were silent for longer than their limit. Time before
-    /// `woke_ms`, when this node itself was stalled, does not count.
-    pub(crate) fn close_silent(&mut self, limits: SilenceLimits, woke_ms: MonoMs, now: Now) {
+    /// Closes the connections of silent peers, because a connection across a network partition
+    /// reports no error. A new connection succeeds as soon as the network is back.
+    pub(crate) fn close_silent(&mut self, now: Now) {
+        let PeerTable { limits, woke_ms, .. } = *self;
+        self.review_ways(now);
         let connections: Vec<ConnectionId> =
             self.values_mut().flat_map(|peer| peer.take_silent(limits, woke_ms, now)).collect();
         self.close(connections, SILENT);
@@ -290,7 +339,7 @@ impl PeerTable {
 
     /// Records that a whole frame has arrived on a connection that a peer has dialled. Returns the
     /// peer's node id and the replica that it writes as; `None` if the connection was replaced.
-    pub(crate) fn heard(
+    pub(crate) fn note_frame(
         &mut self,
         connection: ConnectionId,
         is_for_engine: bool,
@@ -299,20 +348,12 @@ impl PeerTable {
         let (node, peer) = self.of_connection_mut(connection)?;
         Some((node, peer.heard(connection, is_for_engine, now)?))
     }
-
-    /// Counts bytes that were sent or received on a connection.
-    pub(crate) fn transferred(&mut self, connection: ConnectionId, bytes: u64, now: Now) {
-        if let Some((_, peer)) = self.of_connection_mut(connection) {
-            peer.transferred(connection, bytes, now);
-        }
-    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::identity::ReplicaIdentity;
-    use crate::settings::ReplicationSettings;
     use crate::wire::{ClientAddress, Lineage};
     use headcount_base::UnixMs;
 

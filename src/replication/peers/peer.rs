@@ -4,7 +4,6 @@ mod catching_up;
 mod contact;
 mod detour;
 mod sending;
-mod standings;
 mod status;
 
 use super::clocks::PeerClock;
@@ -23,7 +22,6 @@ use crate::wire::{
 use detour::Detour;
 use headcount_base::{MonoMs, NodeId, Replica};
 use headcount_store::Keyspace;
-use standings::Standings;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// Age at which a health report is ignored. Nodes send them more often than that.
@@ -44,6 +42,8 @@ pub(crate) struct PeerState {
     /// Whether the peer serves clients; `None` until its current boot has sent a notice.
     service: Option<Service>,
     candidacy: Option<Candidacy>,
+    /// The result of the last [`PeerTable::review_contacts`](super::PeerTable::review_contacts).
+    pub(crate) contact: crate::wire::Contact,
     /// When the peer was last heard with both connections open, unless it is lost.
     reached_ms: Option<MonoMs>,
     /// The peer's protocol version, by the latest notice of any of its boots.
@@ -51,7 +51,6 @@ pub(crate) struct PeerState {
     /// Whether the peer's current boot runs a release before 0.5.0.
     pub(super) is_too_old: bool,
     pub(crate) owed: OwedReports,
-    standings: Standings,
     /// The peer's latest health report, and when it arrived (monotonic ms).
     health_report: Option<(HealthReport, MonoMs)>,
     /// The connection on which this node has last sent its claims.
@@ -207,6 +206,16 @@ impl PeerState {
         self.is_too_old && self.boot_id == boot_id
     }
 
+    /// Whether the peer's current boot has announced the protocol version of 0.5.0.
+    pub(crate) fn has_oldest_version(&self) -> bool {
+        self.has_sent_notice() && self.version == ProtocolVersion::OLDEST
+    }
+
+    /// Whether the peer has announced that it serves clients, or has done so until its shutdown.
+    pub(crate) fn is_loaded(&self) -> bool {
+        self.service() != Service::Loading
+    }
+
     /// Refuses a process if another process of the same node is connected. The new one may have
     /// been started on a copy of the node's directory, and would take the node's place. A node that
     /// has restarted is admitted once the connection of its previous boot is closed.
@@ -229,7 +238,7 @@ impl PeerState {
         self.connection_number = 0;
         (self.version_report, self.service, self.owed) = (None, None, OwedReports::default());
         self.is_too_old = false;
-        (self.standings, self.candidacy) = (Standings::default(), None);
+        self.candidacy = None;
         self.position.note_restart();
         let connections = self.hang_up();
         self.sync.note_restart();

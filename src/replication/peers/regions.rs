@@ -39,7 +39,7 @@ impl Distance {
 
 /// The times of silence after which connections are closed. Over a long way, TCP stretches a loss
 /// of one second to several.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct SilenceLimits {
     pub(crate) near_ms: u64,
     pub(crate) far_ms: u64,

@@ -32,7 +32,7 @@ impl OwedReports {
 impl PeerTable {
     /// Schedules the heartbeats and version reports of this second. Unless the report
     /// `has_changed`, peers at rest get only a heartbeat.
-    pub(crate) fn report_regularly(
+    pub(super) fn schedule_regular_reports(
         &mut self,
         has_changed: bool,
         is_in_my_group: impl Fn(NodeId) -> bool,

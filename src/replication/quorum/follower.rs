@@ -15,6 +15,10 @@ pub(crate) struct Follower {
     pub(crate) primary: NodeId,
     pub(crate) tenure: u64,
     pub(crate) vote: u64,
+    /// Whether the tenure needs a majority, and so sends probes.
+    pub(crate) is_for_majority: bool,
+    /// Whether the primary has been told that this node is about to end (Q8).
+    pub(crate) has_said_stopping: bool,
     /// The connection on which the vote was sent.
     pub(crate) sent_on: Option<ConnectionId>,
     /// The ceiling and the batch of the latest probe.
@@ -36,8 +40,12 @@ struct WaitingProbe {
 }
 
 impl Follower {
-    pub(crate) fn new(primary: NodeId, tenure: u64, vote: u64) -> Follower {
-        Follower { primary, tenure, vote, ..Follower::default() }
+    pub(crate) fn new(
+        (primary, tenure): (NodeId, u64),
+        vote: u64,
+        is_for_majority: bool,
+    ) -> Follower {
+        Follower { primary, tenure, vote, is_for_majority, ..Follower::default() }
     }
 
     pub(super) fn is_busy(&self) -> bool {

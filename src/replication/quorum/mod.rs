@@ -1,12 +1,15 @@
-//! `primary-quorum`: a primary replies only once a majority has confirmed that it still follows,
-//! and has all that the reply shows. docs/design/quorum.md has the rules Q1 to Q8.
+//! Tenures and votes, by which a node becomes the primary. Under `primary-quorum` it replies only
+//! once a majority has confirmed that it still follows, and has all that the reply shows.
+//! docs/design/quorum.md has the rules Q1 to Q9.
 
 mod barrier;
+mod connected_voters;
 mod follower;
 mod tenure;
 mod voters;
 
 pub(crate) use barrier::Barrier;
+pub(crate) use connected_voters::{ConnectedVoters, PossibleVoter, VoteState};
 pub(crate) use follower::Follower;
 pub(crate) use tenure::{LEASE_HEARTBEATS, ProbeFacts, Tenure};
 pub(crate) use voters::Majorities;
@@ -18,36 +21,49 @@ use headcount_base::{MonoMs, UnixMs};
 #[derive(Debug, Default)]
 pub(crate) struct Quorum {
     pub(crate) voters: VoterRecord,
+    /// The majorities that a primary needs, as of the last review of the roster.
+    pub(crate) majorities: Majorities,
     pub(crate) tenure: Option<Tenure>,
+    /// The number of tenures without a quorum in which this node has executed commands.
+    pub(crate) served_without_majority: u64,
+    /// Whether a merge has changed a key of the quorum in a slot that this node is about to get.
+    pub(crate) has_copied_key: bool,
     pub(crate) follower: Option<Follower>,
     /// Whether this node is about to end, and so gives no further vote (Q8).
     pub(crate) is_stopping: bool,
     /// The highest ceiling of the primaries that this node no longer follows (Unix ms).
-    fence_ms: UnixMs,
+    earlier_ceiling_ms: UnixMs,
     /// When the clock will have passed all ceilings that an earlier boot has confirmed (monotonic
     /// ms). The wall clock at a start has not been checked against others yet.
-    pub(crate) boot_fence_ms: MonoMs,
+    pub(crate) earlier_boot_until_ms: MonoMs,
     /// The last drain that has to be on disk before something is confirmed.
     pub(crate) stored_by: u64,
     /// When the next probe stops waiting for more clients.
     pub(crate) probe_ms: Option<MonoMs>,
-    /// The drain that has to be on disk before this node lets a hand-over end. A restart would
-    /// otherwise bring back a slot map by which the old group serves.
-    pub(crate) hand_over_drain: u64,
     /// What the last releases depended on: the slot map, whether slots were released and fetched,
     /// and the number of the heartbeat.
     pub(crate) last_releases: Option<(u64, bool, bool, u64)>,
 }
 
 impl Quorum {
-    /// The time that the stamps of the next primary have to exceed, if they follow `clock_ms` now.
-    pub(crate) fn fence_ms(&self, clock_ms: UnixMs, now_ms: MonoMs) -> UnixMs {
-        self.fence_ms.max(clock_ms + self.boot_fence_ms.since(now_ms))
+    /// This node's tenure, if it has one that needs a majority.
+    pub(crate) fn majority_tenure(&self) -> Option<&Tenure> {
+        self.tenure.as_ref().filter(|tenure| tenure.needs_majority())
+    }
+
+    pub(crate) fn majority_tenure_mut(&mut self) -> Option<&mut Tenure> {
+        self.tenure.as_mut().filter(|tenure| tenure.needs_majority())
+    }
+
+    /// The highest ceiling that this node may have confirmed for an earlier tenure. The stamps of
+    /// the next primary have to exceed it. `clock_ms` is the time that new stamps follow.
+    pub(crate) fn earlier_ceiling_ms(&self, clock_ms: UnixMs, now_ms: MonoMs) -> UnixMs {
+        self.earlier_ceiling_ms.max(clock_ms + self.earlier_boot_until_ms.since(now_ms))
     }
 
     pub(crate) fn withdraw_vote(&mut self) {
         if let Some(follower) = self.follower.take() {
-            self.fence_ms = self.fence_ms.max(follower.ceiling_ms);
+            self.earlier_ceiling_ms = self.earlier_ceiling_ms.max(follower.ceiling_ms);
         }
     }
 

@@ -1,7 +1,8 @@
-//! A *tenure*: a period in which a majority follows this node without interruption.
+//! A *tenure*: a period in which the voters follow this node without interruption.
 
-use super::{Barrier, Majorities};
+use super::{Barrier, ConnectedVoters, Majorities, PossibleVoter};
 use crate::caller::ConnectionId;
+use crate::settings::ReplicationSettings;
 use crate::wire::{Probe, VersionVector, Vote, VoterRecord, vector};
 use headcount_base::{MonoMs, NodeId, Stamp, UnixMs, is_planted};
 use std::collections::{BTreeMap, VecDeque};
@@ -23,6 +24,8 @@ pub(crate) struct Tenure {
     me: NodeId,
     heartbeat_ms: u64,
     pub(crate) majorities: Majorities,
+    /// Takes the place of the majorities without `primary-quorum`. Such a tenure sends no probes.
+    pub(crate) connected_voters: Option<ConnectedVoters>,
     supporters: BTreeMap<NodeId, Supporter>,
     /// What replies may show of the writes of other replicas; `None` until this node has fetched
     /// from a majority.
@@ -59,7 +62,7 @@ struct Supporter {
     vote: u64,
     data: Barrier,
     lacks_writes: bool,
-    fence_ms: UnixMs,
+    ceiling_ms: UnixMs,
     /// The vote counts once a majority without it has confirmed this drain (Q2).
     counts_from: u64,
     confirmed: u64,
@@ -105,7 +108,29 @@ impl Tenure {
         Tenure { id, me, heartbeat_ms, confirmed_ms: now_ms, ..Tenure::default() }
     }
 
-    /// Whether this node has fetched from a majority.
+    pub(crate) fn needs_majority(&self) -> bool {
+        self.connected_voters.is_none()
+    }
+
+    /// Whether the tenure needs no majority, and has yet to be established.
+    pub(crate) fn awaits_connected_voters(&self) -> bool {
+        !self.needs_majority() && !self.is_established()
+    }
+
+    /// Establishes a tenure that needs no majority, if none of the `others` has to be waited for.
+    pub(crate) fn establish_by_connected(
+        &mut self,
+        others: &[PossibleVoter],
+        settings: &ReplicationSettings,
+        now_ms: MonoMs,
+    ) -> bool {
+        let voters = self.connected_voters.as_mut();
+        let have_voted = voters.is_some_and(|it| it.have_voted(others, settings, now_ms));
+        self.base = have_voted.then(VersionVector::new);
+        have_voted
+    }
+
+    /// Whether this node has fetched from its voters.
     pub(crate) fn is_established(&self) -> bool {
         self.base.is_some()
     }
@@ -116,7 +141,9 @@ impl Tenure {
 
     pub(super) fn is_busy(&self) -> bool {
         let has_votes = || self.is_majority(|_, _| true);
-        if self.is_established() {
+        if !self.needs_majority() {
+            !self.is_established()
+        } else if self.is_established() {
             self.is_probing() || self.regular_ms == MonoMs::ZERO
         } else {
             has_votes()
@@ -177,7 +204,7 @@ impl Tenure {
                 vote: vote.id,
                 data: Barrier::new(vote.may, now_ms),
                 lacks_writes: vote.voters.lacks_writes,
-                fence_ms: vote.fence_ms,
+                ceiling_ms: vote.ceiling_ms,
                 counts_from: ticket,
                 confirmed: 0,
                 is_stopping: false,
@@ -239,12 +266,16 @@ impl Tenure {
         let counted = self.supporters.iter_mut().filter(|(node, _)| fetched.contains(node));
         counted.for_each(|(_, supporter)| supporter.counts_from = 0);
         (self.base, self.needs_disk) = (Some(may.clone()), true);
-        Some(self.supporters.values().map(|it| it.fence_ms).fold(UnixMs::ZERO, UnixMs::max))
+        Some(self.supporters.values().map(|it| it.ceiling_ms).fold(UnixMs::ZERO, UnixMs::max))
     }
 
     /// The data that a node had when it voted.
     pub(crate) fn data_of(&self, node: NodeId) -> Option<&Barrier> {
         self.supporters.get(&node).map(|supporter| &supporter.data)
+    }
+
+    pub(crate) fn data_of_mut(&mut self, node: NodeId) -> Option<&mut Barrier> {
+        self.supporters.get_mut(&node).map(|supporter| &mut supporter.data)
     }
 
     /// Records that replies may now show these writes of other replicas (Q3).
@@ -303,7 +334,7 @@ impl Tenure {
     }
 
     /// Until when the next probe waits for more clients (monotonic ms), if it does.
-    pub(crate) fn gathers_until_ms(&self, now_ms: MonoMs) -> Option<MonoMs> {
+    pub(crate) fn waits_for_clients_until_ms(&self, now_ms: MonoMs) -> Option<MonoMs> {
         let gathers = !self.is_probing() && self.active_clients >= GATHERED_MIN;
         Some(self.confirmed.sent_ms + GATHER_MS).filter(|end_ms| gathers && now_ms < *end_ms)
     }
@@ -313,7 +344,7 @@ impl Tenure {
         match self.unconfirmed.back() {
             Some(last) if now_ms < last.sent_ms + pause_ms => u64::MAX,
             Some(last) if last.is_narrow => 0,
-            _ => self.gathers_until_ms(now_ms).map_or(1, |_| self.active_clients),
+            _ => self.waits_for_clients_until_ms(now_ms).map_or(1, |_| self.active_clients),
         }
     }
 

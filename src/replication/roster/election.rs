@@ -1,5 +1,5 @@
 //! Chooses the node that this one follows. The choice decides only who tries to be the primary:
-//! consents or votes make that safe.
+//! votes make that safe.
 
 use super::{RosterEntry, best};
 use crate::wire::{Choice, Claim, Condition, Contact, Merit, Service};

@@ -6,7 +6,6 @@ mod notices;
 mod primary_role;
 mod readiness;
 mod stalls;
-mod succession;
 
 pub use confirmations::{Confirmations, QuorumOutcome};
 pub use notices::ServiceNotices;
@@ -14,4 +13,3 @@ pub use primary_role::{PrimaryRole, PrimaryRoute};
 pub use readiness::Readiness;
 pub(crate) use readiness::{ALONE, Gate, LocalData};
 pub use stalls::{BUSY_TIMEOUTS, KEEPALIVE_MS, Stalls};
-pub(crate) use succession::{GroupFacts, PeerFacts, Succession};

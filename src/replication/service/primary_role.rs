@@ -78,8 +78,7 @@ impl PrimaryRole {
         self.lease_end_ms.store(end_ms.get(), SeqCst);
     }
 
-    pub(super) fn publish(&self, lease_end_ms: MonoMs, followed: Option<NodeId>) {
-        self.lease_end_ms.store(lease_end_ms.get(), SeqCst);
+    pub(crate) fn set_followed(&self, followed: Option<NodeId>) {
         self.followed.store(followed.map_or(0, NodeId::get), SeqCst);
     }
 }

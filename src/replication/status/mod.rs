@@ -12,6 +12,7 @@ use super::roster::Roster;
 use super::wire::{ClientAddress, Place, Service};
 use headcount_base::decimal::Decimal;
 use headcount_base::{NodeId, UnixMs};
+use headcount_store::Keyspace;
 use std::collections::BTreeMap;
 
 /// The failure detector's opinion of a member.
@@ -131,6 +132,11 @@ pub struct Status {
     pub data_age_ms: u64,
     /// Whether this node has fetched only a part of what it lacked at its start.
     pub is_partial: bool,
+    /// Whether this node may still lack data that a connected node of its group had when they met.
+    pub awaits_comparison: bool,
+    /// Whether this node has some of the writes of a connected node of its group, but lacks earlier
+    /// ones. It then gets them key by key, so it may have half of a transaction.
+    pub has_gap: bool,
     /// Whether the connected nodes of the group still need other nodes' writes from this one.
     pub is_only_source: bool,
     /// Whether this node receives nothing, because too much waits for its disk.
@@ -160,6 +166,17 @@ pub struct Status {
     pub refused_stamps: u64,
     /// Number of merges that found a key to have two types at once.
     pub type_conflicts: u64,
+}
+
+impl Status {
+    /// Adds the statistics that need the locks of the shards.
+    pub fn with_keys(self, keyspace: &Keyspace) -> Status {
+        Status {
+            keys_waiting: self.keys_waiting + keyspace.keys_dirty(),
+            tombstones_waiting: keyspace.collector().tombstones_waiting() as u64,
+            ..self
+        }
+    }
 }
 
 /// The report of COUNTER.INFO.

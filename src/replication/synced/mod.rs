@@ -5,11 +5,12 @@
 //! [`Barrier`](crate::quorum::Barrier). A call may run once a barrier of every peer is passed whose
 //! question was sent after the call had arrived. docs/design/synced.md has the rules.
 
+mod asking;
 mod calls;
 mod inquiry;
 
 pub use calls::{Lack, MissingNode, SyncedCall, SyncedCalls};
-pub(crate) use inquiry::{ConnectionPair, Inquiry};
+use inquiry::{ConnectionPair, Inquiry};
 
 use crate::caller::ConnectionId;
 use headcount_base::{NodeId, Replica};
@@ -21,31 +22,27 @@ use std::sync::Arc;
 pub(crate) struct Synced {
     pub(crate) calls: Arc<SyncedCalls>,
     sources: Sources,
-    pub(crate) inquiries: BTreeMap<NodeId, Inquiry>,
+    inquiries: BTreeMap<NodeId, Inquiry>,
     /// The latest unanswered question of each peer, and the connection on which it has arrived.
-    pub(crate) questions: BTreeMap<NodeId, (u64, ConnectionId)>,
+    questions: BTreeMap<NodeId, (u64, ConnectionId)>,
     /// The value of `Owners::hand_overs` when all members were last known to have exchanged their
     /// keys.
-    pub(crate) exchanged_hand_overs: Option<u64>,
+    exchanged_hand_overs: Option<u64>,
 }
 
 /// The nodes that may have acknowledged writes to this node's keys.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Sources {
+struct Sources {
     /// The hash of the membership view.
-    pub(crate) view: u64,
+    view: u64,
     /// Each peer that is asked, with the replica as which it writes.
-    pub(crate) writers: BTreeMap<NodeId, Option<Replica>>,
+    writers: BTreeMap<NodeId, Option<Replica>>,
 }
 
 impl Synced {
-    pub(crate) fn sources(&self) -> &Sources {
-        &self.sources
-    }
-
     /// Discards all answers if the sources have changed. A node that has gone or restarted may have
     /// left its last writes with a peer that had answered before (S3).
-    pub(crate) fn set_sources(&mut self, sources: Sources) {
+    fn set_sources(&mut self, sources: Sources) {
         if sources != self.sources {
             self.inquiries = sources.writers.keys().map(|it| (*it, Inquiry::default())).collect();
             self.sources = sources;
@@ -55,7 +52,7 @@ impl Synced {
 
 impl Sources {
     /// Whether the writer of a batch log is asked, and so says itself how far that log goes.
-    pub(crate) fn has_writer_of(&self, batch_log: Replica) -> bool {
+    fn has_writer_of(&self, batch_log: Replica) -> bool {
         self.writers.get(&batch_log.node_id()) == Some(&Some(batch_log))
     }
 }

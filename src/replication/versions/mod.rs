@@ -9,6 +9,7 @@ pub(crate) use ended_logs::EndedBatchLogs;
 pub(crate) use inbound::Inbound;
 pub(crate) use reports::VersionReports;
 
+use super::peers::KnownCommands;
 use super::wire::{VersionVector, vector};
 use headcount_base::{NodeId, Replica, is_planted};
 use std::collections::BTreeMap;
@@ -73,24 +74,16 @@ impl Versions {
         self.inbound.get(&batch_log).map_or(0, Inbound::delivered)
     }
 
-    /// The batches whose multi-key commands this node has, or will get only key by key.
-    pub(crate) fn commands(&self) -> VersionVector {
-        self.may.keys().map(|batch_log| (*batch_log, self.commands_of(*batch_log))).collect()
-    }
-
-    /// The batch logs in which `needs` exceeds [`Versions::commands`].
-    pub(crate) fn lacked_commands(&self, needs: &VersionVector) -> impl Iterator<Item = Replica> {
-        needs.iter().filter(|(it, seq)| self.commands_of(**it) < **seq).map(|(it, _)| *it)
-    }
-
     fn commands_of(&self, batch_log: Replica) -> u64 {
         let forwarded = self.forwarded.get(&batch_log).copied().unwrap_or(0);
         self.held(batch_log).max(self.delivered(batch_log)).max(forwarded)
     }
 
-    /// The batches whose multi-key commands other nodes have forwarded to this one.
-    pub(crate) fn forwarded(&self) -> &VersionVector {
-        &self.forwarded
+    /// The batches of whose multi-key commands this node can give a peer all that it lacks.
+    pub(crate) fn commands_to_give(&self) -> VersionVector {
+        let mut upto = self.forwarded.clone();
+        vector::join(&mut upto, self.holds());
+        upto
     }
 
     pub(crate) fn note_commands(&mut self, forwarded: &VersionVector) {
@@ -174,5 +167,16 @@ impl Versions {
     /// Records what would survive a crash.
     pub(crate) fn persisted(&mut self, holds: VersionVector) {
         self.durable = holds;
+    }
+}
+
+/// A command also counts as known if this node will get it only key by key.
+impl KnownCommands for Versions {
+    fn all(&self) -> VersionVector {
+        self.may.keys().map(|batch_log| (*batch_log, self.commands_of(*batch_log))).collect()
+    }
+
+    fn lacked(&self, needs: &VersionVector) -> impl Iterator<Item = Replica> {
+        needs.iter().filter(|(it, seq)| self.commands_of(**it) < **seq).map(|(it, _)| *it)
     }
 }

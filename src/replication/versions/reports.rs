@@ -1,10 +1,10 @@
 //! Answers what the members have confirmed, from their latest version reports.
 
 use super::Versions;
-use crate::garbage::Confirmations;
 use crate::identity::ReplicaIdentity;
 use crate::members::MembershipView;
 use crate::peers::{ArrivedReport, PeerState, PeerTable, boots_digest};
+use crate::tombstones::Confirmations;
 use crate::wire::VersionVector;
 use crate::wire::message::{MoveProgress, VersionReport};
 use crate::wire::vector::{covers, join};

@@ -9,13 +9,25 @@ pub(crate) struct Candidacy {
     pub(crate) merit: Merit,
     /// The node that the sender takes for the primary of its group, which may be itself.
     pub(crate) choice: Option<Choice>,
-    /// The tenure for which the sender collects votes, under `primary-quorum`.
+    /// The tenure for which the sender collects votes.
     pub(crate) tenure: Option<u64>,
     /// How often the voters were replaced by force. It is `None` unless the sender leads or
     /// supports a tenure that has fetched from a majority (Q2).
     pub(crate) takeovers: Option<u64>,
     /// How long the sender has had its seniority, by its monotonic clock.
     pub(crate) served_ms: u64,
+    /// This field is written last in the notice, after the labels.
+    #[serde(skip)]
+    pub(crate) without_quorum: WithoutQuorum,
+}
+
+/// What a node says of its tenures without `primary-quorum`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct WithoutQuorum {
+    /// Whether the current tenure is one of them.
+    pub(crate) is_current: bool,
+    /// The number of them in which the node has executed commands.
+    pub(crate) served: u64,
 }
 
 /// The reasons for which a primary hands its role over to another node.
@@ -62,12 +74,13 @@ pub(crate) enum Claim {
 }
 
 /// Whether one node reaches another one directly.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Contact {
     /// Both connections are open.
     Connected,
     /// The connections were open less than `cluster-node-timeout` ago, and may come back.
     Silent,
     /// The node has been silent for longer, has shut down, or no longer listens at its address.
+    #[default]
     Lost,
 }

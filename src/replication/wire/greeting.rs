@@ -128,4 +128,9 @@ pub enum PeerRefusal {
     TooOld(NodeId),
     #[error("{0}")]
     Verdict(Box<Verdict>),
+    #[error(
+        "node {0:08x} runs 0.5.0, which shares primary-prefix with this release only under primary-quorum. Run \
+         CONFIG SET primary-quorum yes on all nodes, add it to their configuration, and go on with the upgrade"
+    )]
+    NeedsQuorum(NodeId),
 }

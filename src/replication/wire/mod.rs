@@ -29,7 +29,6 @@ mod recorder_message;
 mod shared_settings;
 mod short_frames;
 mod single_server_packet;
-mod standing;
 mod stored_fence;
 mod synced_message;
 pub mod transfer;
@@ -37,7 +36,7 @@ mod tunnel;
 pub(crate) mod vector;
 
 pub use candidacy::Contact;
-pub(crate) use candidacy::{Candidacy, Choice, Claim, Condition, Merit};
+pub(crate) use candidacy::{Candidacy, Choice, Claim, Condition, Merit, WithoutQuorum};
 pub(crate) use departures::{DepartureReport, Departures, Electorate, Voters};
 pub(crate) use frame::decompress;
 pub use frame::{EncodedFrame, FrameError, FrameReader, HEADER_BYTES, PeerFrame};
@@ -67,7 +66,6 @@ pub(crate) use recorder_message::{
 };
 pub use shared_settings::{SharedSettings, UserDigest, UserDigests};
 pub use single_server_packet::{SingleServerMessage, SingleServerPacket};
-pub(crate) use standing::{Consent, Standing};
 pub(crate) use stored_fence::{FenceRecord, FenceReport, NamesId, NamesMessage, NamesPage};
 pub(crate) use synced_message::{SyncedAnswer, SyncedMessage};
 pub use tunnel::Tunnel;

@@ -4,7 +4,7 @@
 //! A node sends its peers a notice whenever either fact changes, and as the first frame on each new
 //! connection. The notice also has the protocol version of the node, and its region.
 
-use super::candidacy::Candidacy;
+use super::candidacy::{Candidacy, WithoutQuorum};
 use super::greeting::ClientAddress;
 use super::packet_body::{Fields, PacketBody, append};
 use super::place::Place;
@@ -40,7 +40,8 @@ pub struct Notice {
     pub(crate) version: ProtocolVersion,
     /// `None` until this node has first chosen a primary. Its peers then get the default.
     pub(crate) candidacy: Option<Candidacy>,
-    /// This and the next field follow the candidacy, unless the node has no labels.
+    /// This and the next field follow the candidacy. A notice that has only defaults from here on
+    /// ends before them.
     pub(crate) place: Place,
     /// Whether the node is loading, and pulls its data from another region.
     pub(crate) fetches_from_afar: bool,
@@ -65,11 +66,14 @@ impl PacketBody<'_> for Notice {
         let Notice { service, clients, version, candidacy, place, fetches_from_afar } = self;
         let mut packet = append(packet, &(service, clients, clients.tls_port, DATA_TYPES));
         packet.extend(std::iter::repeat_n(VERSION_STEP, version.0.into()));
-        let packet = append(packet, &(END_OF_VERSION, candidacy.unwrap_or_default()));
-        if *place == Place::default() {
-            packet
-        } else {
+        let candidacy = candidacy.unwrap_or_default();
+        let packet = append(packet, &(END_OF_VERSION, candidacy));
+        if candidacy.without_quorum != WithoutQuorum::default() {
+            append(packet, &(place, fetches_from_afar, candidacy.without_quorum))
+        } else if *place != Place::default() {
             append(packet, &(place, fetches_from_afar))
+        } else {
+            packet
         }
     }
 
@@ -80,8 +84,10 @@ impl PacketBody<'_> for Notice {
         let steps = fields.0.iter().take_while(|byte| **byte == VERSION_STEP).count();
         let version = ProtocolVersion(steps.try_into().ok()?);
         let mut rest = Fields(fields.0[steps..].strip_prefix(&[END_OF_VERSION])?);
-        let candidacy = Some(rest.take()?);
+        let candidacy: Candidacy = rest.take()?;
         let (place, fetches_from_afar) = rest.take().unwrap_or_default();
+        let without_quorum = rest.take().unwrap_or_default();
+        let candidacy = Some(Candidacy { without_quorum, ..candidacy });
         let notice = Notice { service, clients, version, candidacy, place, fetches_from_afar };
         (version >= ProtocolVersion::OLDEST).then_some(notice)
     }

@@ -17,7 +17,7 @@ use super::message::{ControlMessage, KIND_CONTROL};
 use super::packet_body::{Fields, PacketBody};
 use super::{
     HealthReport, Marks, NamesMessage, Notice, QuorumMessage, RecorderMessage, SingleServerPacket,
-    Standing, SyncedMessage, VersionVector,
+    SyncedMessage,
 };
 use crate::slot_map::SlotMap;
 
@@ -69,8 +69,6 @@ packets! { 'p;
     SlotMap(SlotMap) = [0xfd; 5],
     /// Asks the receiver to acknowledge the sender's batches at once, because somebody waits.
     AckRequest(()) = [0xfc; 5],
-    /// The sender's part in the change of primaries, and the upper bound of its state.
-    Standing((Standing, VersionVector)) = [0xfb; 5],
     /// Subscriptions, scripts and invalidations of `single-server-view`. It bypasses the engine.
     SingleServer(SingleServerPacket<'p>) = [0xfa; 5],
     /// A message of the recorder of events.
@@ -79,7 +77,7 @@ packets! { 'p;
     HealthReport(Box<HealthReport>) = [0xff, 0xff, 0xff, 0xff, 0xfe],
     /// The fingerprints of the sender's claims, by which the receiver notices conflicts.
     Claims(Vec<u64>) = [0xff, 0xff, 0xff, 0xff, 0xc1],
-    /// A vote, probe or confirmation of `primary-quorum`.
+    /// A vote for a primary, or a probe or confirmation of `primary-quorum`.
     Quorum(QuorumMessage) = [0xf8; 5],
     /// Asks the receiver to become the primary of its group (FAILOVER).
     Appointment(()) = [0xf7; 5],
@@ -122,7 +120,6 @@ impl<'p> Packet<'p> {
             Packet::Marks(_)
                 | Packet::AckRequest(())
                 | Packet::DiskRequest(())
-                | Packet::Standing(_)
                 | Packet::Recorder(_)
                 | Packet::Quorum(_)
                 | Packet::Synced(SyncedMessage::Answer(_))
@@ -138,7 +135,6 @@ impl<'p> Packet<'p> {
             | Packet::DiskRequest(())
             | Packet::Notice(_)
             | Packet::AckRequest(())
-            | Packet::Standing(_)
             | Packet::Synced(_)
             | Packet::SingleServer(_)
             | Packet::HealthReport(_)

@@ -5,7 +5,7 @@ use super::vector::VersionVector;
 use headcount_base::{NodeId, UnixMs};
 use serde::{Deserialize, Serialize};
 
-/// A message of `primary-quorum`.
+/// A message between a primary and a follower. Without `primary-quorum` there are only votes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum QuorumMessage {
     Vote(Box<Vote>),
@@ -20,7 +20,7 @@ pub enum QuorumMessage {
     Release {
         slot_map: u64,
         /// No primary of those groups may have written with a later stamp (Unix ms).
-        fence_ms: UnixMs,
+        ceiling_ms: UnixMs,
         /// Spares the receiver a round, if the sender can vouch for it.
         batches: Option<ReleasedBatches>,
     },
@@ -52,7 +52,7 @@ pub struct Vote {
     /// The upper bound of the sender's state.
     pub(crate) may: VersionVector,
     /// No primary that the sender has followed may have written with a later stamp (Unix ms).
-    pub(crate) fence_ms: UnixMs,
+    pub(crate) ceiling_ms: UnixMs,
     pub(crate) voters: VoterRecord,
 }
 

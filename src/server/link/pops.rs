@@ -83,7 +83,7 @@ async fn undo_missed(node: &Node, cluster: &Cluster, links: &Links) {
     let undo_all = async {
         let mut is_any_refused = false;
         for ticket in node.pops.with(|ledger| ledger.missed()) {
-            // The ledger keeps the pop while this node only bids for the role.
+            // The ledger keeps the pop while this node still waits for its votes.
             let undo = node.pops.with(|ledger| ledger.undo(ticket));
             let Some(undo) = undo.filter(|_| cluster.is_primary()) else { return };
             match execute(links, &undo).await {
@@ -136,7 +136,9 @@ async fn reclaim_missed(node: &Node, cluster: &Cluster, outcomes: &OutcomeRelay)
     let first = cluster.progress.ticket();
     let elements = {
         let _no_script = keyspace.try_open(Scope::Scan, Mode::Shared, now_ms.get())?;
-        cluster.change(|engine, now| engine.failover().reclaim_pops(keyspace, &tickets, now))?
+        cluster.change(|engine, now| {
+            engine.leadership.reclaim_pops(keyspace, &tickets, engine.membership.slot_map(), now)
+        })?
     };
     // Otherwise a successor may still have the records, and then gets the verdicts.
     (outcomes.since(cluster, first).await == QuorumOutcome::Confirmed).then_some(())?;

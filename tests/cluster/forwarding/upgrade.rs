@@ -85,8 +85,14 @@ fn old_and_new_groups_confirm_each_others_deletions() {
 #[test]
 fn blocking_pops_work_whether_the_primary_or_its_follower_is_old() {
     for old in [0, 1] {
-        let mut cluster =
-            Cluster::planned(&["--primary-prefix", "*", "--single-server-view", "yes"]);
+        let mut cluster = Cluster::planned(&[
+            "--primary-prefix",
+            "*",
+            "--primary-quorum",
+            "yes",
+            "--single-server-view",
+            "yes",
+        ]);
         (0..2).for_each(|node| upgrade::run(&mut cluster, node, node == old, &[]));
         super::await_online(&cluster);
         let worker = &mut cluster.server(1).connect();

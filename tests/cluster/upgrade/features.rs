@@ -1,6 +1,7 @@
 //! The feature behind each kind of packet works between old and new nodes, in both directions.
 
 use headcount_needs::needs;
+use tempfile::TempDir;
 
 use super::run;
 use crate::clients::{ask, tell, try_ask};
@@ -8,7 +9,7 @@ use crate::commands::conflicts::{await_counts, await_problem, concurrently, repl
 use crate::commands::recording::{await_last, roles};
 use crate::nodes::Cluster;
 use crate::proxy::Way;
-use crate::support::{eventually, patience};
+use crate::support::{eventually, patience, program};
 use crate::tools::overview::{await_overview, node_of};
 use crate::view::await_view;
 
@@ -129,19 +130,43 @@ fn health_reports_tell_versions_and_settings() {
     }
 }
 
-/// The timeout is never reached, so each new primary needs the consent of the other nodes.
+/// The timeout is never reached, so each new primary needs the votes of the other nodes.
 #[needs("release")]
 #[test]
 fn the_role_of_the_primary_passes_from_old_to_new_and_back() {
     let timeout_ms = (10 * patience()).as_millis().to_string();
-    let flags = ["--primary-prefix", "*", "--cluster-node-timeout", &timeout_ms];
-    let (mut cluster, mut ids) = (mixed(&[OLD, NEW, OLD], &flags), Vec::new());
+    let flags =
+        ["--primary-prefix", "*", "--primary-quorum", "yes", "--cluster-node-timeout", &timeout_ms];
+    let (mut cluster, mut ids) = (mixed(&[OLD, NEW, OLD, NEW, OLD], &flags), Vec::new());
     for primary in 0..3 {
         let mut clients: Vec<_> = cluster.running().map(|node| cluster.connect(node)).collect();
-        ids.extend((0..30).map(|turn| ask::<u64>(&mut clients[turn % (3 - primary)], "INCR id")));
+        ids.extend((0..30).map(|turn| ask::<u64>(&mut clients[turn % (5 - primary)], "INCR id")));
         cluster.stop(primary);
     }
     assert_eq!(ids, Vec::from_iter(1..=90));
+}
+
+#[needs("release")]
+#[test]
+fn a_primary_without_a_quorum_is_refused_until_that_is_turned_on() {
+    let folders = [(); 2].map(|()| TempDir::new().expect("a folder"));
+    let dirs = folders.each_ref().map(|it| ["--dir", it.path().to_str().expect("UTF-8")]);
+    let mut cluster = Cluster::planned(&["--appendonly", "yes", "--primary-prefix", "id"]);
+    (0..2).for_each(|node| run(&mut cluster, node, OLD, &dirs[node]));
+    tell(&mut cluster.connect(0), &["INCR id", "WAIT 1 0"]);
+    cluster.stop(1);
+    cluster.program = program();
+    cluster.run_with(1, &dirs[1]);
+    eventually("the old node and the directive are named", || {
+        let log = std::fs::read_to_string(folders[1].path().join("log")).expect("a log");
+        log.lines()
+            .any(|it| it.contains("00000001 runs 0.5.0") && it.contains("primary-quorum yes"))
+    });
+    let incr = || redis::cmd("INCR").arg("id").query::<u64>(&mut cluster.connect(1));
+    assert_eq!(incr().expect_err("a second primary").code(), Some("NOQUORUM"));
+
+    (0..2).for_each(|node| tell(&mut cluster.connect(node), &["CONFIG SET primary-quorum yes"]));
+    eventually("the new node gets the next id", || incr() == Ok(2));
 }
 
 #[needs("release")]

@@ -23,7 +23,7 @@ fn run_dialling(mesh: &mut Mesh, times_ms: std::ops::Range<u64>) {
     for ms in times_ms.step_by(500) {
         let count = mesh.nodes.len();
         for (from, to) in (0..count).flat_map(|from| (0..count).map(move |to| (from, to))) {
-            let status = mesh.nodes[from].engine.inspection().status_without_keys(at(ms));
+            let status = mesh.nodes[from].engine.status(at(ms));
             let id = mesh.nodes[to].engine.settings().node;
             if from != to && !status.peers.iter().any(|it| it.node == id && it.is_reached()) {
                 let _ = mesh.dial(from, to, ms);
@@ -38,15 +38,15 @@ fn values(mesh: &Mesh, key: &[u8], ms: u64) -> Vec<String> {
 }
 
 fn standoff(mesh: &Mesh, node: usize, ms: u64) -> Option<Standoff> {
-    mesh.nodes[node].engine.inspection().status_without_keys(at(ms)).standoff
+    mesh.nodes[node].engine.status(at(ms)).standoff
 }
 
 fn has_given_up(mesh: &Mesh, node: usize, ms: u64) -> bool {
-    mesh.nodes[node].engine.inspection().status_without_keys(at(ms)).gave_up_ms.is_some()
+    mesh.nodes[node].engine.status(at(ms)).gave_up_ms.is_some()
 }
 
 fn forget(mesh: &mut Mesh, on: usize, node: u32) {
-    assert!(mesh.nodes[on].engine.administration().forget(NodeId::new(node)));
+    assert!(mesh.nodes[on].engine.forget(NodeId::new(node)));
 }
 
 /// Stops all nodes, and starts each from a disk.
@@ -186,7 +186,7 @@ fn a_node_whose_address_another_one_has_taken_is_removed() {
     let settings = ReplicationSettings { address: settings(3, 3).address, ..settings(4, 4) };
     mesh.restart(2, Node::with(settings, 3_000), 3_000);
     run_dialling(&mut mesh, 3_000..60_000);
-    let peers = |mesh: &Mesh| mesh.nodes[0].engine.inspection().peer_count();
+    let peers = |mesh: &Mesh| mesh.nodes[0].engine.peers.count();
     assert_eq!(peers(&mesh), 3);
     mesh.run(60_000..70_000);
     assert_eq!(peers(&mesh), 2);
@@ -197,7 +197,7 @@ fn a_node_refuses_clients_until_cluster_reset_has_emptied_it() {
     let mut mesh = three();
     let node = &mut mesh.nodes[2];
     let readiness = node.engine.handles().readiness;
-    node.engine.administration().reset(&node.keyspace, false, at(3_000));
+    node.engine.reset(&node.keyspace, false, at(3_000));
     mesh.run(3_000..3_200);
     assert!(!readiness.is_ready());
     mesh.run(3_200..3_500);

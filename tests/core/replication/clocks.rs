@@ -3,7 +3,7 @@
 
 use crate::engines::{self, Node, at};
 use headcount_crdt::Deadline;
-use headcount_replication::{ConnectionId, EncodedFrame, FrameReader, InputFault, Now};
+use headcount_replication::{Arrival, ConnectionId, EncodedFrame, FrameReader, InputFault, Now};
 use headcount_store::{KeyRef, Mode};
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -58,7 +58,7 @@ impl Clocked {
     }
 
     fn next_frame(&mut self, connection: ConnectionId) -> Option<EncodedFrame> {
-        self.node.engine.traffic().next_frame(connection)
+        self.node.engine.next_frame(connection)
     }
 }
 
@@ -81,7 +81,7 @@ impl Mesh {
         for ms in times_ms.step_by(50) {
             for at in 0..self.nodes.len() {
                 self.nodes[at].tick(ms);
-                for (connection, _) in self.nodes[at].node.engine.traffic().take_closings() {
+                for (connection, _) in self.nodes[at].node.engine.peers.take_closings() {
                     self.close(connection, ms);
                 }
             }
@@ -100,23 +100,16 @@ impl Mesh {
         self.last_connection += 1;
         let (connection, [from, to]) = (self.last_connection, [pair.0, pair.1]);
         let nodes = &mut self.nodes;
-        let (greeting, answer) = (
-            nodes[from].node.engine.handshakes().greeting(),
-            nodes[to].node.engine.handshakes().greeting(),
-        );
+        let (greeting, answer) =
+            (nodes[from].node.engine.greeting(), nodes[to].node.engine.greeting());
         let (from_now, to_now) = (nodes[from].now(ms), nodes[to].now(ms));
         let resume = nodes[to]
             .node
             .engine
-            .handshakes()
-            .accept(connection, greeting, to_now)
+            .accept(connection, greeting, Arrival::Direct, to_now)
             .expect("it is let in");
         let address = answer.address.clone();
-        let opened = nodes[from]
-            .node
-            .engine
-            .handshakes()
-            .opened(connection, &address, answer, resume, from_now);
+        let opened = nodes[from].node.engine.opened(connection, &address, answer, resume, from_now);
         opened.expect("it is wanted");
         self.connections.insert(pair, connection);
     }
@@ -143,7 +136,7 @@ impl Mesh {
         self.connections.retain(|_, known| *known != connection);
         for node in &mut self.nodes {
             let now = node.now(ms);
-            node.node.engine.handshakes().closed(connection, now);
+            node.node.engine.closed(connection, now);
         }
     }
 

@@ -3,6 +3,7 @@
 
 use headcount_base::{MonoMs, NodeId, Replica, UnixMs};
 use headcount_crdt::Deadline;
+use headcount_replication::Arrival;
 use headcount_replication::batch::{self, AnswerKind};
 use headcount_replication::message::{
     ControlMessage, KIND_BATCH, KIND_CONTROL, KIND_STATES, SyncQuestion, SyncRequest,
@@ -70,21 +71,11 @@ impl Node {
     }
 
     fn syncs(&self, ms: u64) -> bool {
-        self.engine
-            .inspection()
-            .status(&self.keyspace, at(ms))
-            .peers
-            .iter()
-            .any(|peer| peer.syncing)
+        self.engine.status(at(ms)).with_keys(&self.keyspace).peers.iter().any(|peer| peer.syncing)
     }
 
     fn closings(&mut self) -> Vec<ConnectionId> {
-        self.engine
-            .traffic()
-            .take_closings()
-            .into_iter()
-            .map(|(connection, _)| connection)
-            .collect()
+        self.engine.peers.take_closings().into_iter().map(|(connection, _)| connection).collect()
     }
 }
 
@@ -98,24 +89,18 @@ struct Welcome {
 
 impl Welcome {
     fn send(connection: ConnectionId, dialler: &mut Node, acceptor: &mut Node, ms: u64) -> Welcome {
-        let greeting = dialler.engine.handshakes().greeting();
+        let greeting = dialler.engine.greeting();
         let resume = acceptor
             .engine
-            .handshakes()
-            .accept(connection, greeting, at(ms))
+            .accept(connection, greeting, Arrival::Direct, at(ms))
             .expect("it is let in");
-        Welcome { connection, peer: acceptor.engine.handshakes().greeting(), resume }
+        Welcome { connection, peer: acceptor.engine.greeting(), resume }
     }
 
     fn arrive(self, dialler: &mut Node, ms: u64) {
         let address = self.peer.address.clone();
-        let opened = dialler.engine.handshakes().opened(
-            self.connection,
-            &address,
-            self.peer,
-            self.resume,
-            at(ms),
-        );
+        let opened =
+            dialler.engine.opened(self.connection, &address, self.peer, self.resume, at(ms));
         opened.expect("it is wanted");
     }
 }
@@ -126,7 +111,7 @@ fn dial(connection: ConnectionId, dialler: &mut Node, acceptor: &mut Node, ms: u
 
 /// Delivers all frames that `from` has to send.
 fn pump(connection: ConnectionId, from: &mut Node, to: &mut Node, ms: u64) {
-    while let Some(frame) = from.engine.traffic().next_frame(connection) {
+    while let Some(frame) = from.engine.next_frame(connection) {
         hand(connection, &frame, to, ms);
     }
 }
@@ -169,7 +154,7 @@ fn a_peer_is_alive_while_bytes_of_a_frame_come() {
     assert_eq!(a.closings(), [0u64; 0]);
     for ms in (10..20_000).step_by(10) {
         if ms % 1_000 == 0 {
-            a.engine.traffic().transferred(2, 1_000, at(ms));
+            a.engine.peers.transferred(2, 1_000, at(ms));
         }
         a.tick(ms);
     }
@@ -186,11 +171,11 @@ fn a_round_goes_on_while_its_answer_comes() {
     pump(2, &mut b, &mut a, 1);
     for ms in (5..20_000).step_by(10) {
         if ms % 1_000 == 5 {
-            a.engine.traffic().transferred(2, 1_000, at(ms));
+            a.engine.peers.transferred(2, 1_000, at(ms));
         }
         a.tick(ms);
     }
-    assert_eq!(a.engine.inspection().status(&a.keyspace, at(20_000)).sync_rounds, 1);
+    assert_eq!(a.engine.status(at(20_000)).with_keys(&a.keyspace).sync_rounds, 1);
     assert!(a.syncs(20_000));
 }
 
@@ -234,7 +219,7 @@ fn what_was_asked_on_an_older_connection_is_asked_again() {
     dial(3, &mut a, &mut b, 10);
     talk(&mut a, &mut b, [3, 2], 15);
     talk(&mut a, &mut b, [3, 2], 20);
-    let status = a.engine.inspection().status(&a.keyspace, at(20));
+    let status = a.engine.status(at(20)).with_keys(&a.keyspace);
     assert_eq!((status.sync_rounds, a.syncs(20)), (2, false));
 }
 
@@ -244,27 +229,27 @@ fn a_question_that_is_not_answered_does_not_hold_up_others_for_good() {
     pump(2, &mut b, &mut a, 1);
     a.tick(5);
     assert!(a.syncs(5));
-    while a.engine.traffic().next_frame(1).is_some() {}
+    while a.engine.next_frame(1).is_some() {}
     for ms in (10..32_000).step_by(10) {
         b.tick(ms);
         pump(2, &mut b, &mut a, ms);
         a.tick(ms);
         pump(1, &mut a, &mut b, ms);
     }
-    let status = a.engine.inspection().status(&a.keyspace, at(32_000));
+    let status = a.engine.status(at(32_000)).with_keys(&a.keyspace);
     assert_eq!((status.sync_rounds, a.syncs(32_000)), (2, false));
 }
 
 /// Requests keys by name. Returns how many of them the answer covers, and how many states it has.
 fn ask_named(b: &mut Node, keys: Vec<(u16, Vec<u8>)>) -> (u32, usize) {
-    while b.engine.traffic().next_frame(2).is_some() {}
+    while b.engine.next_frame(2).is_some() {}
     let ask = ControlMessage::Ask(SyncRequest { round: 0, what: SyncQuestion::Named { keys } });
     let bytes = postcard::to_stdvec(&ask).expect("bytes");
     b.engine
         .receive(&b.keyspace, 1, &PeerFrame::new(KIND_CONTROL, bytes), at(5))
         .expect("a question");
     // The answer follows the batches that were drained before it was given.
-    let mut frames = std::iter::from_fn(|| b.engine.traffic().next_frame(2));
+    let mut frames = std::iter::from_fn(|| b.engine.next_frame(2));
     let frame = frames.find(|frame| frame.kind() == KIND_STATES).expect("an answer");
     let frame = open(&frame);
     let (head, states) = batch::read_answer(&frame.payload).expect("states");
@@ -277,7 +262,7 @@ fn ask_named(b: &mut Node, keys: Vec<(u16, Vec<u8>)>) -> (u32, usize) {
 #[test]
 fn states_go_out_behind_all_that_was_drained_before_they_were_read() {
     let (_a, mut b) = pair();
-    while b.engine.traffic().next_frame(2).is_some() {}
+    while b.engine.next_frame(2).is_some() {}
     b.set(b"key", b"1");
     let ask =
         SyncRequest { round: 0, what: SyncQuestion::Named { keys: vec![(0, b"key".to_vec())] } };
@@ -285,8 +270,7 @@ fn states_go_out_behind_all_that_was_drained_before_they_were_read() {
     b.engine
         .receive(&b.keyspace, 1, &PeerFrame::new(KIND_CONTROL, bytes), at(5))
         .expect("a question");
-    let kinds: Vec<u8> =
-        std::iter::from_fn(|| b.engine.traffic().next_frame(2)).map(|f| f.kind()).collect();
+    let kinds: Vec<u8> = std::iter::from_fn(|| b.engine.next_frame(2)).map(|f| f.kind()).collect();
     assert_eq!(kinds, [KIND_BATCH, KIND_STATES]);
 }
 
@@ -335,7 +319,7 @@ fn what_an_answer_had_no_room_for_is_asked_for_again() {
     dial(1, &mut a, &mut b, 11);
     dial(2, &mut b, &mut a, 11);
     // The first batch is lost, as if it had fallen out of the window.
-    let mut frames = std::iter::from_fn(|| a.engine.traffic().next_frame(1)).collect::<Vec<_>>();
+    let mut frames = std::iter::from_fn(|| a.engine.next_frame(1)).collect::<Vec<_>>();
     let first = frames.iter().position(|frame| frame.kind() == KIND_BATCH).expect("a batch");
     frames.remove(first);
     for frame in frames {
@@ -358,9 +342,9 @@ fn what_an_answer_had_no_room_for_is_asked_for_again() {
 #[test]
 fn nodes_with_different_numbers_of_databases_stay_apart() {
     let (mut a, mut b) = (node(1), node(2));
-    let greeting = Greeting { databases: 17, ..a.engine.handshakes().greeting() };
+    let greeting = Greeting { databases: 17, ..a.engine.greeting() };
     let refusal = PeerRefusal::Databases { dialler: 17, acceptor: 16 };
-    assert_eq!(b.engine.handshakes().accept(1, greeting, at(0)), Err(refusal));
+    assert_eq!(b.engine.accept(1, greeting, Arrival::Direct, at(0)), Err(refusal));
 }
 
 /// The node that is gone may have sent more to some peers than to others.
@@ -373,9 +357,9 @@ fn who_hears_that_a_node_is_gone_compares_with_the_others() {
         talk(&mut a, &mut b, [1, 2], ms);
         pump(3, &mut c, &mut a, ms);
     }
-    let rounds = |a: &Node| a.engine.inspection().status(&a.keyspace, at(100)).sync_rounds;
+    let rounds = |a: &Node| a.engine.status(at(100)).with_keys(&a.keyspace).sync_rounds;
     let before = rounds(&a);
-    c.engine.administration().leave(&c.keyspace, at(100));
+    c.engine.leave(&c.keyspace, at(100));
     pump(3, &mut c, &mut a, 100);
     talk(&mut a, &mut b, [1, 2], 105);
     assert_eq!(rounds(&a), before + 1);
@@ -385,14 +369,14 @@ fn who_hears_that_a_node_is_gone_compares_with_the_others() {
 fn a_batch_is_logged_as_short_as_it_has_arrived() {
     let (mut a, mut b, mut records) = (node(1), node(2), Vec::new());
     let mut write_log = |b: &mut Node, ms| {
-        while let Some(group) = b.engine.persistence().take_record_group(&b.keyspace, at(ms)) {
+        while let Some(group) = b.engine.take_record_group(&b.keyspace, at(ms)) {
             records.extend(group.records);
-            b.engine.persistence().note_durable(group.number);
+            b.engine.note_durable(group.number);
         }
     };
     dial(1, &mut a, &mut b, 1);
     dial(2, &mut b, &mut a, 1);
-    b.engine.persistence().keep_journal();
+    b.engine.logs.keep_journal();
     a.set(b"long", &[b'x'; 100_000]);
     a.tick(10);
     pump(1, &mut a, &mut b, 10);

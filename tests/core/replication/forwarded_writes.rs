@@ -70,12 +70,9 @@ fn keys_that_were_only_pulled_together_are_not_forwarded() {
     for (group, first) in [("b", 0), ("c", 1)] {
         let slots: SlotSet = (0..KEY_SLOTS as u16).filter(|slot| slot / 8_192 == first).collect();
         let node = &mut mesh.nodes[0];
-        node.engine
-            .administration()
-            .assign_slots(&node.keyspace, &slots, group, at(ms))
-            .expect("no move");
+        node.engine.assign_slots(&node.keyspace, &slots, group, at(ms)).expect("no move");
         moving += run(&mut mesh, ms..ms + 1_000, count_in_hash);
-        assert!(mesh.nodes.iter().all(|node| !node.engine.inspection().slot_map().is_moving()));
+        assert!(mesh.nodes.iter().all(|node| !node.engine.membership.slot_map().is_moving()));
         ms += 1_000;
     }
     assert!(moving < 5 * resting, "{moving} bytes with moves, {resting} without");

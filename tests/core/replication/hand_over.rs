@@ -32,15 +32,12 @@ fn until_handed_over() -> (Mesh, u64) {
     mesh.nodes[OLD].count(KEY, 0);
     mesh.run(0..3_000);
     let (old, slots) = (&mut mesh.nodes[OLD], [key_slot(KEY)].into_iter().collect());
-    old.engine
-        .administration()
-        .assign_slots(&old.keyspace, &slots, "b", at(3_000))
-        .expect("no other move");
+    old.engine.assign_slots(&old.keyspace, &slots, "b", at(3_000)).expect("no other move");
     let ms = (3_000..9_000).step_by(5).find(|ms| {
         mesh.step(*ms);
         read(&mesh, NEW, *ms).is_some()
     });
-    assert!(mesh.nodes.iter().all(|node| node.engine.inspection().slot_map().is_moving()));
+    assert!(mesh.nodes.iter().all(|node| node.engine.membership.slot_map().is_moving()));
     (mesh, ms.expect("a hand-over"))
 }
 

@@ -10,8 +10,8 @@ use headcount_replication::{
     JournalRecord, NotAdmitted, Now, ReplicaState, ReplicationEngine, ReplicationSettings,
 };
 use headcount_store::{
-    AccessError, BackupState, ChangeHistory, Digest, End, KeyRef, Keyspace, LoadPartition,
-    MemberDeadline, Missing, Mode, NotMerged, Scope,
+    AccessError, BackupState, ChangeHistory, Digest, DrainExtent, End, KeyRef, Keyspace,
+    LoadPartition, MemberDeadline, Missing, Mode, NotMerged, Scope,
 };
 
 const START_MS: u64 = 1_000_000;
@@ -55,7 +55,7 @@ fn start_in(
     ms: u64,
 ) -> (Node, Option<ReplicaState>) {
     let mut engine = ReplicationEngine::new(settings(epoch), u64::from(epoch), at(ms));
-    engine.persistence().keep_journal();
+    engine.logs.keep_journal();
     let mut replay = JournalReplay::default();
     for JournalRecord { kind, payload } in log {
         replay.apply(&keyspace, *kind, payload, at(ms).wall_ms).expect("a record");
@@ -120,10 +120,9 @@ impl Node {
     /// Ticks the engine and appends every group of records that is ready to the log.
     fn tick(&mut self, ms: u64) {
         self.engine.tick(&self.keyspace, at(ms));
-        while let Some(group) = self.engine.persistence().take_record_group(&self.keyspace, at(ms))
-        {
+        while let Some(group) = self.engine.take_record_group(&self.keyspace, at(ms)) {
             self.log.extend(group.records);
-            self.engine.persistence().note_durable(group.number);
+            self.engine.note_durable(group.number);
         }
     }
 
@@ -283,14 +282,13 @@ fn a_drain_is_durable_when_its_group_is() {
     node.incr(b"a", 1);
     let ticket = progress.seen(&node.keyspace);
     assert_eq!(ticket, progress.ticket());
-    node.engine.flush(&node.keyspace, at(2));
+    node.engine.flush(&node.keyspace, DrainExtent::Whole, at(2));
     assert_eq!(progress.seen(&node.keyspace), ticket);
-    let group =
-        node.engine.persistence().take_record_group(&node.keyspace, at(2)).expect("a group");
+    let group = node.engine.take_record_group(&node.keyspace, at(2)).expect("a group");
     node.incr(b"a", 3);
-    node.engine.flush(&node.keyspace, at(4));
+    node.engine.flush(&node.keyspace, DrainExtent::Whole, at(4));
     assert!(progress.durable() < ticket, "it was handed out only");
-    node.engine.persistence().note_durable(group.number);
+    node.engine.note_durable(group.number);
     assert_eq!(progress.durable(), ticket);
     assert!(progress.seen(&node.keyspace) > ticket, "the second one waits");
 }
@@ -454,9 +452,9 @@ fn the_memory_for_the_next_batch_counts_as_a_buffer_of_the_log() {
     let (mut node, _) = start(&[], 1, 0);
     let progress = node.engine.handles().progress;
     node.set(b"a", &vec![b'a'; LEN as usize], 1);
-    node.engine.flush(&node.keyspace, at(1));
-    assert!(node.engine.persistence().take_record_group(&node.keyspace, at(1)).is_some());
+    node.engine.flush(&node.keyspace, DrainExtent::Whole, at(1));
+    assert!(node.engine.take_record_group(&node.keyspace, at(1)).is_some());
     assert!(progress.buffer_bytes() >= LEN, "the batch was encoded in as much memory");
-    node.engine.flush(&node.keyspace, at(2));
+    node.engine.flush(&node.keyspace, DrainExtent::Whole, at(2));
     assert_eq!(progress.buffer_bytes(), 0, "no batch was needed");
 }

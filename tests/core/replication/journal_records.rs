@@ -81,7 +81,7 @@ fn write(keyspace: &Keyspace, ms: u64) {
 /// Returns the records that a node writes while it runs.
 fn incarnation(keyspace: &Keyspace) -> Vec<Record> {
     let mut engine = ReplicationEngine::new(settings(), 1, at(0));
-    engine.persistence().keep_journal();
+    engine.logs.keep_journal();
     let mut records = Vec::new();
     for ms in (0..12_000).step_by(1_000) {
         if ms % 4_000 == 0 {
@@ -91,9 +91,9 @@ fn incarnation(keyspace: &Keyspace) -> Vec<Record> {
             keyspace.evictor().evict(MaxmemoryPolicy::AllkeysRandom, 5, at(ms).wall_ms.get());
         }
         engine.tick(keyspace, at(ms));
-        while let Some(group) = engine.persistence().take_record_group(keyspace, at(ms)) {
+        while let Some(group) = engine.take_record_group(keyspace, at(ms)) {
             records.extend(group.records.into_iter().map(|record| (record.kind, record.payload)));
-            engine.persistence().note_durable(group.number);
+            engine.note_durable(group.number);
         }
     }
     records

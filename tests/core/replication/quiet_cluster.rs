@@ -30,8 +30,7 @@ fn three_nodes() -> Mesh {
 }
 
 fn rounds(mesh: &Mesh) -> [u64; 3] {
-    [0, 1, 2]
-        .map(|node| mesh.nodes[node].engine.inspection().status_without_keys(at(0)).sync_rounds)
+    [0, 1, 2].map(|node| mesh.nodes[node].engine.status(at(0)).sync_rounds)
 }
 
 /// Has a node count every 100 ms.
@@ -88,8 +87,7 @@ fn nodes_at_rest_tick_a_few_times_a_second() {
 #[test]
 fn an_idle_node_sends_at_once_and_a_busy_one_in_batches() {
     let mut mesh = three_nodes();
-    let batches =
-        |mesh: &Mesh| mesh.nodes[0].engine.inspection().status_without_keys(at(0)).stream_batches;
+    let batches = |mesh: &Mesh| mesh.nodes[0].engine.status(at(0)).stream_batches;
     for ms in BEGUN_MS..BEGUN_MS + 1_000 {
         mesh.nodes[0].count(b"views", ms);
         mesh.run_on_demand(ms..ms + 1);
@@ -128,17 +126,17 @@ fn peers_acknowledge_at_once_only_if_somebody_waits() {
 fn a_gap_that_nobody_can_fill_does_not_hold_up_tombstones() {
     let mut mesh = three_nodes();
     let [dying, witness, _] = &mut mesh.nodes[..] else { panic!("three nodes") };
-    let (_, connection) = dying.engine.traffic().outgoing_connections()[0];
+    let (_, connection) = dying.engine.peers.outgoing_ids().collect::<Vec<_>>()[0];
     for is_lost in [true, false] {
         dying.count(b"views", BEGUN_MS);
         dying.tick(BEGUN_MS);
-        let frames = std::iter::from_fn(|| dying.engine.traffic().next_frame(connection));
+        let frames = std::iter::from_fn(|| dying.engine.next_frame(connection));
         frames
             .filter(|_| !is_lost)
             .for_each(|frame| deliver(&frame, witness, connection, BEGUN_MS));
     }
     mesh.cut_off(0, BEGUN_MS);
-    assert!(mesh.nodes[1].engine.administration().forget(NodeId::new(1)));
+    assert!(mesh.nodes[1].engine.forget(NodeId::new(1)));
     mesh.nodes[1].delete(b"views", BEGUN_MS);
     mesh.run_on_demand(BEGUN_MS..BEGUN_MS + 100);
     assert_eq!(mesh.nodes[1].tombstones(BEGUN_MS + 100), 1);
@@ -190,10 +188,8 @@ fn a_scrub_after_many_writes_finds_no_difference() {
         mesh.run_on_demand(ms..ms + 100);
     }
     assert!(mesh.nodes.iter().all(|node| !node.keyspace.refresh_fingerprints(1)));
-    let pulled = |mesh: &Mesh| {
-        [0, 1, 2]
-            .map(|node| mesh.nodes[node].engine.inspection().status_without_keys(at(0)).keys_pulled)
-    };
+    let pulled =
+        |mesh: &Mesh| [0, 1, 2].map(|node| mesh.nodes[node].engine.status(at(0)).keys_pulled);
     let before = (rounds(&mesh), pulled(&mesh));
     mesh.run_on_demand(BEGUN_MS + 300..SCRUB_INTERVAL_MS + 10_000);
     assert_eq!((rounds(&mesh), pulled(&mesh)), (before.0.map(|rounds| rounds + 1), before.1));

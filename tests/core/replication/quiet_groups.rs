@@ -50,7 +50,7 @@ fn is_batch(sent: &&Sent) -> bool {
 }
 
 fn status(mesh: &Mesh, node: usize, ms: u64) -> Status {
-    mesh.nodes[node].engine.inspection().status_without_keys(at(ms))
+    mesh.nodes[node].engine.status(at(ms))
 }
 
 #[test]
@@ -92,11 +92,7 @@ fn a_client_that_waits_does_not_trouble_other_groups() {
 fn what_another_group_needs_is_sent_and_confirmed_at_once() {
     let mut mesh = two_groups(1, WINDOW_BYTES);
     let (first, slots) = (&mut mesh.nodes[0], [key_slot(b"remote")].into_iter().collect());
-    first
-        .engine
-        .administration()
-        .assign_slots(&first.keyspace, &slots, "b", at(BEGUN_MS))
-        .expect("no move");
+    first.engine.assign_slots(&first.keyspace, &slots, "b", at(BEGUN_MS)).expect("no move");
     let ms = BEGUN_MS + 2_100;
     count_during(&mut mesh, BEGUN_MS..ms);
     let rounds = status(&mesh, 2, ms).sync_rounds;
@@ -124,11 +120,7 @@ fn empty_batches_that_have_left_the_window_leave_no_gap() {
 fn a_batch_for_another_group_that_has_left_the_window_is_pulled() {
     let mut mesh = two_groups(1, 1);
     let (first, slots) = (&mut mesh.nodes[0], [key_slot(b"remote")].into_iter().collect());
-    first
-        .engine
-        .administration()
-        .assign_slots(&first.keyspace, &slots, "b", at(BEGUN_MS))
-        .expect("no move");
+    first.engine.assign_slots(&first.keyspace, &slots, "b", at(BEGUN_MS)).expect("no move");
     let ms = BEGUN_MS + 2_000;
     run(&mut mesh, BEGUN_MS..ms);
     let rounds = status(&mesh, 2, ms).sync_rounds;
@@ -158,8 +150,8 @@ fn other_groups_get_reports_in_turn_and_tombstones_wait_for_all() {
 fn batches_are_dropped_without_reports_of_other_groups() {
     let mut mesh = two_groups(1, WINDOW_BYTES);
     let (first, remote) = (
-        mesh.nodes[0].engine.traffic().outgoing_connections(),
-        mesh.nodes[2].engine.traffic().outgoing_connections(),
+        mesh.nodes[0].engine.peers.outgoing_ids().collect::<Vec<_>>(),
+        mesh.nodes[2].engine.peers.outgoing_ids().collect::<Vec<_>>(),
     );
     mesh.nodes[0].count(KEY, BEGUN_MS);
     for ms in (BEGUN_MS..BEGUN_MS + 3_000).step_by(50) {
@@ -167,9 +159,9 @@ fn batches_are_dropped_without_reports_of_other_groups() {
         let [a, b, c] = &mut mesh.nodes[..] else { panic!("three nodes") };
         hand_over(a, b, first[0].1, ms);
         hand_over(a, c, first[1].1, ms);
-        let back = b.engine.traffic().outgoing_connections()[0].1;
+        let back = b.engine.peers.outgoing_ids().collect::<Vec<_>>()[0].1;
         hand_over(b, a, back, ms);
-        let frames = std::iter::from_fn(|| c.engine.traffic().next_frame(remote[0].1));
+        let frames = std::iter::from_fn(|| c.engine.next_frame(remote[0].1));
         let sent: Vec<Sent> = frames.map(|frame| Sent { from: 2, to: 0, frame }).collect();
         for sent in sent.iter().filter(|sent| !is_report(sent)) {
             deliver(&sent.frame, a, remote[0].1, ms);
@@ -184,17 +176,13 @@ fn nodes_that_wait_for_a_move_sleep_until_a_report_arrives() {
     let mut mesh = two_groups(1, WINDOW_BYTES);
     mesh.slow_down(0, 2, KIND_STATES);
     let (first, slots) = (&mut mesh.nodes[0], [key_slot(KEY)].into_iter().collect());
-    first
-        .engine
-        .administration()
-        .assign_slots(&first.keyspace, &slots, "b", at(BEGUN_MS))
-        .expect("no move");
+    first.engine.assign_slots(&first.keyspace, &slots, "b", at(BEGUN_MS)).expect("no move");
     mesh.run_on_demand(BEGUN_MS..BEGUN_MS + 200);
-    assert!(mesh.nodes[1].engine.inspection().slot_map().is_moving());
+    assert!(mesh.nodes[1].engine.membership.slot_map().is_moving());
     assert!(mesh.nodes[1].engine.next_wake_ms() > at(BEGUN_MS + 205).mono_ms);
     mesh.speed_up(BEGUN_MS + 200);
     mesh.run_on_demand(BEGUN_MS + 200..BEGUN_MS + 400);
-    assert!(!mesh.nodes[1].engine.inspection().slot_map().is_moving());
+    assert!(!mesh.nodes[1].engine.membership.slot_map().is_moving());
 }
 
 /// The other group never gets the numbers of the last batches of a node that has died.

@@ -61,7 +61,7 @@ fn only_a_node_without_peers_merges_backups_before_its_first_tick() {
     };
     let restarted = |before: &Node| {
         let mut node = newcomer(&[], MET_MS);
-        let state = before.engine.durability().replica_state();
+        let state = before.engine.replica_state();
         node.engine.resume(&node.keyspace, state, at(MET_MS)).expect("its state");
         node
     };
@@ -78,7 +78,7 @@ fn who_was_told_only_of_itself_answers_when_it_knows() {
     let mut b = newcomer(&["node-2:7000"], 0);
     b.tick(5);
     assert!(!is_ready(&b));
-    b.engine.handshakes().refused("node-2:7000", Some(PeerRefusal::Myself), at(10));
+    b.engine.refused("node-2:7000", Some(PeerRefusal::Myself), at(10));
     b.tick(10);
     assert!(is_ready(&b));
 }
@@ -89,8 +89,8 @@ fn who_reaches_nobody_answers_after_a_while() {
     let mut b = newcomer(&["node-1:7000"], begun_ms);
     for ms in (begun_ms..begun_ms + TIMEOUT_MS).step_by(100) {
         b.tick(ms);
-        for dial in b.engine.handshakes().dials(at(ms)) {
-            b.engine.handshakes().refused(&dial.address, None, at(ms));
+        for dial in b.engine.dials(at(ms)) {
+            b.engine.refused(&dial.address, None, at(ms));
         }
         assert!(!is_ready(&b), "at {ms} ms");
     }
@@ -177,7 +177,7 @@ fn a_large_state_is_fetched_in_small_portions() {
         a.tick(ms);
         b.tick(ms);
         hand_over(&mut b, &mut a, 2, ms);
-        while let Some(frame) = a.engine.traffic().next_frame(1) {
+        while let Some(frame) = a.engine.next_frame(1) {
             let merged = b.engine.handles().progress.merged();
             deliver(&frame, &mut b, 1, ms);
             sizes.extend(
@@ -242,7 +242,7 @@ fn a_peer_that_is_asked_in_vain_is_given_up() {
         b.tick(*ms);
         hand_over(&mut a, &mut b, 1, *ms);
         // Every request of B is lost, and its other messages arrive.
-        while let Some(frame) = b.engine.traffic().next_frame(2) {
+        while let Some(frame) = b.engine.next_frame(2) {
             if !matches!(ControlMessage::read(frame.payload()), Some(ControlMessage::Ask(_))) {
                 deliver(&frame, &mut a, 2, *ms);
             }
@@ -302,7 +302,7 @@ fn who_was_removed_and_comes_back_answers_when_it_has_everything() {
     run(&mut a, &mut b, [1, 2], MET_MS..2_000);
     a.closed(&[1, 2], 2_000);
     b.closed(&[1, 2], 2_000);
-    assert!(a.engine.administration().forget(NodeId::new(2)));
+    assert!(a.engine.forget(NodeId::new(2)));
     b.count(b"new", 2_001);
     assert!(is_ready(&b));
     assert!(matches!(dial(&mut b, &mut a, 3, 2_100), Err(PeerRefusal::Verdict(_))));
@@ -320,7 +320,7 @@ fn who_was_removed_and_comes_back_answers_when_it_has_everything() {
 /// Starts node 2 again, with the replica state that it had when it ended.
 fn start_again(before: &Node, ms: u64) -> Node {
     let mut node = Node::with(before.engine.settings().clone(), ms);
-    let memory = before.engine.durability().replica_state();
+    let memory = before.engine.replica_state();
     node.engine.resume(&node.keyspace, memory, at(ms)).expect("the same memory");
     node
 }
@@ -363,16 +363,14 @@ fn handles_of_an_engine_outlive_its_resumption() {
     let before = (node.engine.handles().progress, node.engine.handles().collected);
     let (readiness, stalls) = (node.engine.handles().readiness, node.engine.handles().stalls);
     let (slot_table, role) =
-        (node.engine.handles().slot_table, node.engine.roles().primary_role().clone());
-    node.engine
-        .resume(&node.keyspace, b.engine.durability().replica_state(), at(2_100))
-        .expect("its state");
+        (node.engine.handles().slot_table, node.engine.leadership.primary_role().clone());
+    node.engine.resume(&node.keyspace, b.engine.replica_state(), at(2_100)).expect("its state");
     assert!(Arc::ptr_eq(&before.0, &node.engine.handles().progress));
     assert!(Arc::ptr_eq(&before.1, &node.engine.handles().collected));
     assert!(Arc::ptr_eq(&readiness, &node.engine.handles().readiness));
     assert!(Arc::ptr_eq(&stalls, &node.engine.handles().stalls));
     assert!(Arc::ptr_eq(&slot_table, &node.engine.handles().slot_table));
-    assert!(Arc::ptr_eq(&role, node.engine.roles().primary_role()));
+    assert!(Arc::ptr_eq(&role, node.engine.leadership.primary_role()));
 }
 
 #[test]
@@ -401,7 +399,7 @@ fn a_node_that_restarts_before_it_has_met_anybody_still_waits() {
             before.count(b"views", 0);
             before.tick(0);
         }
-        let state = before.engine.durability().replica_state();
+        let state = before.engine.replica_state();
         node.engine.resume(&node.keyspace, state, at(0)).expect("its state");
         let ready_ms = (0..2 * TIMEOUT_MS).step_by(50).find(|ms| {
             node.tick(*ms);

@@ -123,7 +123,7 @@ fn a_node_that_was_away_when_a_deletion_was_collected_cannot_undo_it() {
     run(&mut a, &mut b, [1, 2], 1_000..2_000);
     a.closed(&[1, 2], 2_000);
     b.closed(&[1, 2], 2_000);
-    assert!(a.engine.administration().forget(NodeId::new(2)));
+    assert!(a.engine.forget(NodeId::new(2)));
     a.delete(b"k", 2_100);
     (2_100..5_000).step_by(50).for_each(|ms| a.tick(ms));
     assert_eq!(a.tombstones(5_000), 0, "it is collected");
@@ -212,7 +212,7 @@ fn nobody_merges_more_of_who_counts_than_it_has_told() {
     count_times(&before, b"k", 5, 2_000);
     before.tick(2_100);
     let payload = dump(&mut before, b"k", 2_100);
-    let writer = mesh.nodes[0].engine.identity().replica();
+    let writer = mesh.nodes[0].engine.membership.identity().replica();
     for node in &mesh.nodes {
         let merged = merge(node, b"k", &payload, 2_500);
         assert_eq!(merged, Err(NotMerged::Ahead(writer)));
@@ -306,7 +306,7 @@ fn cut_off_with_a_backup() -> (Node, Node, Payload) {
 }
 
 fn come_back(a: &mut Node, b: &mut Node, ms: u64) {
-    assert!(a.engine.administration().forget(NodeId::new(2)));
+    assert!(a.engine.forget(NodeId::new(2)));
     (ms..ms + 3_000).step_by(50).for_each(|ms| a.tick(ms));
     let ms = ms + 3_000;
     assert!(dial(b, a, 3, ms).is_err(), "it is refused");

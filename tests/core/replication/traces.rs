@@ -61,9 +61,7 @@ impl Cluster {
     fn exchange(&mut self, trace: &mut String) -> bool {
         let mut has_sent = false;
         for (from, to) in self.ways() {
-            while let Some(frame) =
-                self.nodes[from - 1].engine.traffic().next_frame(connection(from, to))
-            {
+            while let Some(frame) = self.nodes[from - 1].engine.next_frame(connection(from, to)) {
                 if let Some(text) = self.describer.describe(&frame, connection(from, to)) {
                     *trace += &format!("n{from} → n{to} {text}\n");
                 }
@@ -117,7 +115,7 @@ impl goldenscript::Runner for Cluster {
             Command::Move(on, key, group) => {
                 let Node { engine, keyspace } = &mut self.nodes[on - 1];
                 let slots = [key_slot(key.as_bytes())].into_iter().collect();
-                engine.administration().assign_slots(keyspace, &slots, group, at(now_ms))?;
+                engine.assign_slots(keyspace, &slots, group, at(now_ms))?;
             }
             Command::Run(ms) => return Ok(Cluster::run(self, *ms)),
         }

@@ -70,7 +70,7 @@ fn who_resets_after_a_flush_takes_nothing_away() {
     b.closed(&[1, 2], 1_000);
     // The deletion is not drained yet when the reset begins.
     b.delete(b"k", 1_001);
-    b.engine.administration().reset(&b.keyspace, false, at(1_001));
+    b.engine.reset(&b.keyspace, false, at(1_001));
     b.tick(1_400);
     b.count(b"later", 1_402);
     dial(&mut b, &mut a, 4, 1_500).expect("it is another memory");
@@ -89,8 +89,8 @@ fn the_last_words_of_a_memory_do_not_count_for_the_next() {
     dial(&mut a, &mut b, 1, 0).expect("a may come");
     dial(&mut b, &mut a, 2, 0).expect("b may come");
     run(&mut a, &mut b, [1, 2], 50..1_000);
-    a.engine.administration().leave(&a.keyspace, at(1_000));
-    let farewell: Vec<_> = std::iter::from_fn(|| a.engine.traffic().next_frame(1)).collect();
+    a.engine.leave(&a.keyspace, at(1_000));
+    let farewell: Vec<_> = std::iter::from_fn(|| a.engine.next_frame(1)).collect();
     // Another node reports A's new incarnation before the old messages arrive.
     let mut c = Node::new(3, 3, WINDOW_BYTES);
     let mut next = Node::new(1, 7, WINDOW_BYTES);
@@ -105,14 +105,14 @@ fn the_last_words_of_a_memory_do_not_count_for_the_next() {
         let received = b.engine.receive(&b.keyspace, 1, &frame, at(1_004));
         assert_eq!(received, Err(InputFault::Superseded));
     }
-    assert!(b.engine.traffic().take_closings().iter().any(|(connection, _)| *connection == 1));
+    assert!(b.engine.peers.take_closings().iter().any(|(connection, _)| *connection == 1));
     dial(&mut next, &mut b, 8, 1_005).expect("it is a member");
 }
 
 /// Confirms everything that the node has to write as durable.
 fn keep(node: &mut Node, ms: u64) {
-    while let Some(group) = node.engine.persistence().take_record_group(&node.keyspace, at(ms)) {
-        node.engine.persistence().note_durable(group.number);
+    while let Some(group) = node.engine.take_record_group(&node.keyspace, at(ms)) {
+        node.engine.note_durable(group.number);
     }
 }
 
@@ -122,16 +122,16 @@ fn keep(node: &mut Node, ms: u64) {
 fn a_peer_is_told_nothing_before_it_is_durable_that_it_is_a_member() {
     let mut a = Node::with(ReplicationSettings { survives: true, ..settings(1, 1) }, 0);
     let mut b = Node::new(2, 2, WINDOW_BYTES);
-    a.engine.persistence().keep_journal();
+    a.engine.logs.keep_journal();
     a.count(b"k", 1);
     a.tick(5);
     assert!(dial(&mut a, &mut b, 1, 6).is_err(), "nobody may hear of it yet");
     keep(&mut a, 7);
     dial(&mut a, &mut b, 2, 8).expect("a may come");
-    assert!(a.engine.durability().wants_sync());
+    assert!(a.engine.wants_sync());
     assert_eq!(hand_over(&mut a, &mut b, 2, 9), 0);
     keep(&mut a, 10);
-    assert!(!a.engine.durability().wants_sync());
+    assert!(!a.engine.wants_sync());
     assert!(hand_over(&mut a, &mut b, 2, 11) > 0);
     assert_eq!(b.value(b"k", 12), "1");
 }
@@ -156,18 +156,10 @@ fn wait_counts_nobody_who_has_an_earlier_stream_only() {
     mesh.run(3_000..6_000);
     start(&mut mesh, 20, 6_000);
     mesh.connect(0, 1, 6_000);
-    assert_eq!(
-        mesh.nodes[0].engine.handshakes().greeting().epoch,
-        1,
-        "it asks whether it may continue"
-    );
+    assert_eq!(mesh.nodes[0].engine.greeting().epoch, 1, "it asks whether it may continue");
     mesh.run(6_000..7_000);
     mesh.nodes[0].tick(7_050);
-    assert_eq!(
-        mesh.nodes[0].engine.handshakes().greeting().epoch,
-        20,
-        "the third has not answered"
-    );
+    assert_eq!(mesh.nodes[0].engine.greeting().epoch, 20, "the third has not answered");
 
     let [a, b, _] = &mut mesh.nodes[..] else { panic!("three nodes") };
     dial(a, b, 100, 7_500).expect("a may come");
@@ -213,7 +205,7 @@ fn a_peer_that_keeps_up_needs_no_round_for_a_batch_beyond_the_window() {
         mesh.join(Node::with(settings, 0), 0);
     }
     mesh.run(0..10_000);
-    let status = |node: &Node| node.engine.inspection().status_without_keys(at(10_000));
+    let status = |node: &Node| node.engine.status(at(10_000));
     let rounds = status(&mesh.nodes[1]).sync_rounds;
     mesh.nodes[0].count(b"views", 10_000);
     // The connection has no turn for a while, as if the batch waited for the disk.

@@ -6,7 +6,7 @@ use super::network::{BYTES_PER_MS, Connection};
 use super::process::{Process, address_of, default_settings};
 use headcount_base::clock::CheckedClock;
 use headcount_base::{NodeId, Replica, UnixMs};
-use headcount_replication::{ConnectionId, InputFault, JournalRecord, Now, Status};
+use headcount_replication::{Arrival, ConnectionId, InputFault, JournalRecord, Now, Status};
 use headcount_store::{KeyRef, Keys, Keyspace, MemoryUse, Mode};
 use headcount_testkit::life::{Answer, Cluster, Command, Fault, NODES, Usage};
 use headcount_testkit::random::Random;
@@ -157,7 +157,7 @@ impl SimulatedCluster {
 
     pub fn status(&self, node: usize) -> Status {
         let process = self.machines[node].process.as_ref().expect("a running node");
-        process.engine().inspection().status_without_keys(self.now(node))
+        process.engine().status(self.now(node))
     }
 
     pub fn tombstones_waiting(&mut self, node: usize) -> usize {
@@ -244,7 +244,7 @@ impl SimulatedCluster {
                 self.machines[node]
                     .awake()
                     .expect("a node")
-                    .run(|engine, _| engine.persistence().close_epoch());
+                    .run(|engine, _| engine.membership.close_epoch(&engine.logs));
                 self.sync(node);
                 self.end_process(node);
                 self.machines[node].state = State::StartsAt(at_ms + RESTART_MS);
@@ -256,10 +256,7 @@ impl SimulatedCluster {
         self.tick(node);
         let machine = &mut self.machines[node];
         let is_sync_due = machine.next_sync_ms <= self.now_ms;
-        if machine
-            .awake()
-            .is_some_and(|process| is_sync_due || process.engine().durability().wants_sync())
-        {
+        if machine.awake().is_some_and(|process| is_sync_due || process.engine().wants_sync()) {
             self.sync(node);
         }
         self.send(node);
@@ -271,7 +268,7 @@ impl SimulatedCluster {
         let mut busy_until_us = self.machines[node].busy_until_us.max(1_000 * self.now_ms);
         let Some(process) = self.machines[node].awake() else { return Ok(()) };
         process.run(|engine, _| {
-            closed.iter().for_each(|connection_id| engine.handshakes().closed(*connection_id, now))
+            closed.iter().for_each(|connection_id| engine.closed(*connection_id, now))
         });
         let mut blocked_senders = Vec::new();
         for (connection_id, connection) in
@@ -280,7 +277,7 @@ impl SimulatedCluster {
             blocked_senders.extend((!connection.has_room()).then_some(connection.from));
             if !take(&mut connection.has_unread) {
                 let bytes @ 1.. = connection.arrive(self.now_ms) as u64 else { continue };
-                process.run(|engine, _| engine.traffic().transferred(*connection_id, bytes, now));
+                process.run(|engine, _| engine.peers.transferred(*connection_id, bytes, now));
             }
             while let Some(frame) = connection.reader.next_frame().map_err(io::Error::other)? {
                 let received = process
@@ -316,13 +313,13 @@ impl SimulatedCluster {
             let dials = is_due.then(|| {
                 engine.tick(keyspace, now);
                 keyspace.deferred_frees.free_all();
-                engine.handshakes().dials(now)
+                engine.dials(now)
             });
-            (dials, engine.traffic().take_closings())
+            (dials, engine.peers.take_closings())
         });
         if is_due {
             let (median, slack_ms) = process.run(|engine, _| {
-                (engine.inspection().median_clock(now), engine.settings().clock_slack_ms())
+                (engine.peers.median_clock(now), engine.settings().clock_slack_ms())
             });
             self.machines[node].checked.follow(median, slack_ms, now.mono_ms.get());
         }
@@ -335,15 +332,15 @@ impl SimulatedCluster {
         self.last_connection_id += 1;
         let (now, connection_id) = (self.now(from), self.last_connection_id);
         let Some(dialler) = self.machines[from].awake() else { return };
-        let greeting = dialler.run(|engine, _| engine.handshakes().greeting());
+        let greeting = dialler.run(|engine, _| engine.greeting());
         let to = self.machines.iter().position(|machine| address_of(machine.id) == address);
         let to = to.filter(|to| self.cut_off.is_none_or(|node| node != from && node != *to));
         let then = self.now(to.unwrap_or(from));
         let answer = to.and_then(|to| self.machines[to].awake()).map(|acceptor| {
             acceptor.run(|engine, _| {
                 (
-                    engine.handshakes().greeting(),
-                    engine.handshakes().accept(connection_id, greeting.clone(), then),
+                    engine.greeting(),
+                    engine.accept(connection_id, greeting.clone(), Arrival::Direct, then),
                 )
             })
         });
@@ -356,10 +353,10 @@ impl SimulatedCluster {
         let Some(dialler) = self.machines[from].awake() else { return };
         let is_open = dialler.run(|engine, _| match answer.clone() {
             Some((peer, Ok(resume))) => {
-                engine.handshakes().opened(connection_id, address, peer, resume, now).is_ok()
+                engine.opened(connection_id, address, peer, resume, now).is_ok()
             }
             other => {
-                engine.handshakes().refused(address, other.and_then(|(_, it)| it.err()), now);
+                engine.refused(address, other.and_then(|(_, it)| it.err()), now);
                 false
             }
         });
@@ -376,7 +373,7 @@ impl SimulatedCluster {
             while connection.has_room() {
                 // The first copy of a frame allocates its reference count.
                 let frame = process.run(|engine, _| {
-                    engine.traffic().next_frame(*connection_id).inspect(|it| drop(it.clone()))
+                    engine.next_frame(*connection_id).inspect(|it| drop(it.clone()))
                 });
                 let Some(frame) = frame else { break };
                 connection.writer.shortens = true;
@@ -394,7 +391,7 @@ impl SimulatedCluster {
         let lost = self.machines[node].id;
         let mut awake = self.machines.iter_mut().filter_map(Machine::awake);
         assert!(
-            awake.any(|it| it.run(|engine, _| engine.administration().forget(NodeId::new(lost)))),
+            awake.any(|it| it.run(|engine, _| engine.forget(NodeId::new(lost)))),
             "the node was a member"
         );
     }
@@ -403,7 +400,7 @@ impl SimulatedCluster {
     pub fn assign_all_slots(&mut self, node: usize, group: &str) {
         let (now, slots) = (self.now(node), headcount_store::SlotSet::default().others());
         self.machines[node].awake().expect("a running node").run(|engine, keyspace| {
-            engine.administration().assign_slots(keyspace, &slots, group, now).expect("no move")
+            engine.assign_slots(keyspace, &slots, group, now).expect("no move")
         });
     }
 
@@ -466,7 +463,7 @@ impl Cluster for SimulatedCluster {
                 machine
                     .awake()
                     .expect("a running node")
-                    .run(|engine, _| engine.notices_mut().end_service());
+                    .run(|engine, _| engine.leadership.notices.end_service());
                 machine.state = State::StopsAt(self.now_ms + SHUTDOWN_MS);
             }
             Fault::Replace => {

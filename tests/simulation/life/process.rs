@@ -6,7 +6,7 @@ use headcount_config::Config;
 use headcount_replication::{
     JournalRecord, JournalReplay, Now, ReplicationEngine, ReplicationSettings,
 };
-use headcount_store::{ChangeHistory, Keyspace};
+use headcount_store::{ChangeHistory, DrainExtent, Keyspace};
 use headcount_testkit::engines::{self, Node};
 
 /// Tables that a library allocates once for all threads may be charged to a node.
@@ -36,12 +36,14 @@ impl Process {
         let incarnation = if state.is_some() { 0 } else { now.wall_ms.get() };
         let settings = ReplicationSettings { incarnation, ..settings.clone() };
         let mut engine = ReplicationEngine::new(settings, replica.epoch.into(), now);
-        engine.persistence().keep_journal();
+        engine.logs.keep_journal();
         if let Some(state) = state {
             engine.resume(&keyspace, state, now).expect("the node's own log");
         }
-        engine.persistence().resume_journal();
-        keyspace.converter().rewrite_as(engine.identity().writes_as(), now.wall_ms.get());
+        engine.logs.resume_journal();
+        keyspace
+            .converter()
+            .rewrite_as(engine.membership.identity().writes_as(), now.wall_ms.get());
         Node { engine, keyspace }
     }
 
@@ -77,19 +79,19 @@ impl Process {
     /// Returns the monotonic time at which the engine wants its next tick.
     pub fn due_ms(&self) -> u64 {
         let Node { engine, keyspace } = &self.node;
-        let drain_ms = if keyspace.has_dirty() { engine.next_drain_ms() } else { MonoMs::NEVER };
+        let drain_ms = if keyspace.has_dirty() { engine.ticks.drain_ms() } else { MonoMs::NEVER };
         drain_ms.min(engine.next_wake_ms()).get()
     }
 
     /// Takes the records for the log, which are durable at once.
     pub fn sync(&mut self, now: Now) -> Vec<JournalRecord> {
         self.run(|engine, keyspace| {
-            engine.flush(keyspace, now);
-            engine.persistence().note_files_aside();
-            let Some(group) = engine.persistence().take_record_group(keyspace, now) else {
+            engine.flush(keyspace, DrainExtent::Whole, now);
+            engine.membership.note_files_aside();
+            let Some(group) = engine.take_record_group(keyspace, now) else {
                 return Vec::new();
             };
-            engine.persistence().note_durable(group.number);
+            engine.note_durable(group.number);
             group.records
         })
     }

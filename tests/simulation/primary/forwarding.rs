@@ -159,7 +159,8 @@ impl Request {
 /// Sends a machine's verdicts, and returns the requests that undo its missed pops.
 pub fn settle_pops(world: &mut World, at: usize) -> Vec<Request> {
     let (now_ms, machine) = (world.now_ms, &mut world.machines[at]);
-    let Some(role) = machine.awake().map(|node| node.engine.roles().primary_role().clone()) else {
+    let Some(role) = machine.awake().map(|node| node.engine.leadership.primary_role().clone())
+    else {
         return Vec::new();
     };
     for group in machine.pops.groups() {
@@ -212,7 +213,10 @@ fn reclaim_pops(world: &mut World, at: usize) -> Vec<Request> {
         keyspace.pop_records().retain_recorded(&mut missed, |it| it.ticket, now.wall_ms.get());
     }
     let tickets = Vec::from_iter(missed.iter().map(|it| it.ticket));
-    let elements = engine.failover().reclaim_pops(keyspace, &tickets, now).expect("a primary");
+    let elements = engine
+        .leadership
+        .reclaim_pops(keyspace, &tickets, engine.membership.slot_map(), now)
+        .expect("a primary");
     let request = |(element, verdict): (PoppedElement, Verdict)| {
         let PopSource::List { value, .. } = &element.source else { unreachable!("no sorted set") };
         let stage = Stage::Reclaimed(world.machines[at].request_probe(), verdict);

@@ -8,6 +8,7 @@ use headcount_replication::forwarding::PopLedger;
 use headcount_replication::{
     ConnectionId, JournalRecord, Now, PrimarySettings, ReplicationSettings,
 };
+use headcount_store::DrainExtent;
 use headcount_testkit::engines::Node;
 
 /// Unix time at which a run begins.
@@ -79,8 +80,8 @@ impl Machine {
         let now = self.now(now_ms);
         let is_overdue = matches!(self.state, State::StopsAt(at_ms) if now_ms >= at_ms + VOTE_MS);
         self.node.as_mut().is_none_or(|node| {
-            node.engine.failover().stop_voting(now);
-            !node.engine.roles().has_vote() || is_overdue
+            node.engine.leadership.stop_voting(now);
+            !node.engine.leadership.has_vote() || is_overdue
         })
     }
 
@@ -94,7 +95,7 @@ impl Machine {
         };
         (self.checked, self.closed, self.state, self.pops) = Default::default();
         let node = self.node.insert(Process::load(&settings, &self.log, self.now(now_ms)));
-        node.engine.failover().configure_primary(PrimarySettings::of(&self.config));
+        node.engine.leadership.configure(PrimarySettings::of(&self.config));
         (self.boots, self.is_disk_full) = (self.boots + 1, false);
         self.sync(now_ms);
     }
@@ -107,7 +108,7 @@ impl Machine {
     pub fn configure(&mut self, name: &str, value: &str) {
         self.config.apply(name, &[value]).expect("a directive");
         if let Some(node) = &mut self.node {
-            node.engine.failover().configure_primary(PrimarySettings::of(&self.config));
+            node.engine.leadership.configure(PrimarySettings::of(&self.config));
         }
     }
 
@@ -115,12 +116,12 @@ impl Machine {
         let now = self.now(now_ms);
         self.sync_ms = now_ms + EVERY_MS;
         let Some(Node { engine, keyspace }) = &mut self.node else { return };
-        engine.failover().set_disk_failing(self.is_disk_full);
+        engine.leadership.set_disk_failing(self.is_disk_full);
         if !self.is_disk_full {
-            engine.flush(keyspace, now);
-            if let Some(group) = engine.persistence().take_record_group(keyspace, now) {
+            engine.flush(keyspace, DrainExtent::Whole, now);
+            if let Some(group) = engine.take_record_group(keyspace, now) {
                 self.log.extend(group.records);
-                engine.persistence().note_durable(group.number);
+                engine.note_durable(group.number);
             }
             self.is_woken = true;
         }
@@ -134,25 +135,23 @@ impl Machine {
         let is_probe_due = std::mem::take(&mut self.is_probe_due);
         let (now, is_due, mut dials) = (self.now(now_ms), self.due_ms() <= now_ms, Vec::new());
         let Some(Node { engine, keyspace }) = &mut self.node else { return dials };
-        if self.lags_as_primary && engine.roles().primary_role().is_held() {
+        if self.lags_as_primary && engine.leadership.primary_role().is_held() {
             return dials;
         }
         if is_due {
             self.is_woken = false;
             engine.tick(keyspace, now);
             self.checked.follow(
-                engine.inspection().median_clock(now),
+                engine.peers.median_clock(now),
                 engine.settings().clock_slack_ms(),
                 now_ms,
             );
-            dials.extend(engine.handshakes().dials(now).into_iter().map(|dial| dial.address));
+            dials.extend(engine.dials(now).into_iter().map(|dial| dial.address));
         } else if is_probe_due {
-            engine.failover().probe(keyspace, now);
+            engine.probe(keyspace, now);
         }
-        engine.persistence().note_files_aside();
-        if !self.is_disk_full
-            && (engine.durability().wants_sync() || engine.durability().holds_back())
-        {
+        engine.membership.note_files_aside();
+        if !self.is_disk_full && engine.wants_sync() {
             self.request_sync(now_ms);
         }
         dials
@@ -161,7 +160,7 @@ impl Machine {
     /// Has a client wait for a majority. Returns the drain that this has to confirm.
     pub fn request_probe(&mut self) -> u64 {
         let Node { engine, .. } = self.node.as_ref().expect("a node");
-        self.is_probe_due |= engine.roles().primary_role().confirmations.request();
+        self.is_probe_due |= engine.leadership.primary_role().confirmations.request();
         engine.handles().progress.ticket()
     }
 
@@ -172,7 +171,7 @@ impl Machine {
     /// When the process has something to do, if nothing arrives.
     pub fn due_ms(&self) -> u64 {
         let Some(Node { engine, keyspace }) = &self.node else { return u64::MAX };
-        let drain_ms = if keyspace.has_dirty() { engine.next_drain_ms() } else { MonoMs::NEVER };
+        let drain_ms = if keyspace.has_dirty() { engine.ticks.drain_ms() } else { MonoMs::NEVER };
         match self.is_woken || self.is_probe_due || !self.closed.is_empty() {
             true => 0,
             false => drain_ms.min(engine.next_wake_ms()).get().min(self.sync_ms),

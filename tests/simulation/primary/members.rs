@@ -19,9 +19,7 @@ fn a_node_that_has_started_alone_makes_no_majority_of_a_minority() {
         run.pass(8_000);
         assert_eq!(run.call(new, "id", Command::Get), Outcome::Answered(None));
         let address = address_of(run.world.machines[to].id);
-        assert!(
-            run.world.machines[from].awake().expect("a node").engine.administration().meet(address)
-        );
+        assert!(run.world.machines[from].awake().expect("a node").engine.peers.meet(&address));
         run.pass(15_000);
         assert_eq!(run.call(0, "lock", Command::Lock(1)), Outcome::Answered(Some(1)));
         for at in [2, new] {

@@ -6,6 +6,7 @@ use super::requests::Outcome;
 use super::run::{Fault, Run};
 use super::world::Way;
 use headcount_replication::forwarding::Target;
+use headcount_store::DrainExtent;
 
 /// Returns when a node has begun the hand-over, unless that is the old primary.
 fn before_hand_over(seed: u64) -> Option<Run> {
@@ -58,7 +59,7 @@ fn the_new_group_waits_for_writes_that_no_batch_brings() {
         run.send(0, "id", Incr);
         let now = run.world.machines[0].now(run.world.now_ms);
         let node = run.world.machines[0].awake().expect("a node");
-        node.engine.flush(&node.keyspace, now);
+        node.engine.flush(&node.keyspace, DrainExtent::Whole, now);
         run.pass(500);
     };
     assert_eq!(hand_over_with(cancel_too_late), Ok(()));

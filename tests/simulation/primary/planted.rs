@@ -27,7 +27,7 @@ fn after(at: usize, fault: Fault, ms: u64) -> [Step; 6] {
 
 #[test]
 fn a_second_primary_after_one_broken_link_is_found() {
-    assert_found(Bug::PeersChoiceIgnored, Profile::Available, &[&after(0, Cut(1, Silent), 9_000)]);
+    assert_found(Bug::PeersChoiceIgnored, Profile::Available, &[&after(0, Cut(1, Silent), 15_000)]);
 }
 
 #[test]

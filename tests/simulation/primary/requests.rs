@@ -139,7 +139,7 @@ impl Request {
         let machine = &mut world.machines[self.at.0];
         let Node { engine, .. } = machine.node.as_ref()?;
         let outcome =
-            |first, last| engine.roles().primary_role().confirmations.outcome(&(first..=last));
+            |first, last| engine.leadership.primary_role().confirmations.outcome(&(first..=last));
         let closed = Some(Stage::Returning(Some(Outcome::Closed)));
         match self.stage {
             Stage::Returning(outcome) => self.send_back(world, outcome),
@@ -169,13 +169,13 @@ impl Request {
         let machine = &world.machines[self.at.0];
         let (Node { engine, .. }, rules) =
             (machine.node.as_ref()?, machine.config.one_address.rules);
-        let (owners, roster) = (engine.handles().slot_table.owners(), engine.roles().roster());
+        let (owners, roster) = (engine.handles().slot_table.owners(), engine.leadership.roster());
         let sender = if self.path.is_empty() { Sender::Client } else { Sender::Peer };
         let owner = Some(owners.of(key_slot(PREFIX.as_bytes()), sender));
         let owner = owner.filter(|it| *it != Owner::ThisNode);
         let followers_min = if self.writes() { rules.followers_min() } else { 0 };
         let role =
-            Some(engine.roles().primary_role().route(followers_min, MonoMs::new(world.now_ms)));
+            Some(engine.leadership.primary_role().route(followers_min, MonoMs::new(world.now_ms)));
         let target = RoutingFacts { owner, role, ..RoutingFacts::default() }.target();
         let is_online = |node: NodeId| roster.member(node).is_some_and(RosterEntry::is_online);
         let has_origin =

@@ -87,7 +87,7 @@ impl Run {
             let now = run.world.machines[0].now(run.world.now_ms);
             let node = run.world.machines[0].awake().expect("a node");
             node.engine
-                .failover()
+                .leadership
                 .fail_over(groups[0], Some(NodeId::new(1)), now)
                 .expect("a successor");
             run.pass(20 * delay_max_ms + 100);
@@ -123,19 +123,19 @@ impl Run {
             (Fault::Freeze, _) => machine.state = State::Frozen,
             (Fault::Busy, _) => machine.state = State::Busy,
             (Fault::Stop, Some(node)) => {
-                node.engine.notices_mut().end_service();
+                node.engine.leadership.notices.end_service();
                 machine.state = State::StopsAt(world.now_ms + 100 + 10 * world.delay_max_ms);
             }
-            (Fault::TakeOver, Some(node)) => node.engine.failover().take_over(&node.keyspace, now),
+            (Fault::TakeOver, Some(node)) => node.engine.leadership.take_over(now),
             (Fault::Failover, Some(node)) => {
-                _ = node.engine.failover().fail_over(&group, None, now)
+                _ = node.engine.leadership.fail_over(&group, None, now)
             }
             (Fault::Forget(other), Some(node)) => {
-                _ = node.engine.administration().forget(NodeId::new((other % count) as u32 + 1))
+                _ = node.engine.forget(NodeId::new((other % count) as u32 + 1))
             }
             (Fault::Move, Some(Node { engine, keyspace })) => {
                 let slots = [key_slot(PREFIX.as_bytes())].into_iter().collect();
-                _ = engine.administration().assign_slots(keyspace, &slots, &group, now);
+                _ = engine.assign_slots(keyspace, &slots, &group, now);
             }
         }
         self.world.machines[at].is_woken = true;
@@ -295,7 +295,7 @@ impl Run {
         let serves = |at: usize| {
             let node = self.world.machines[at].node.as_ref();
             node.is_some_and(|it| {
-                it.engine.roles().primary_role().serves(MonoMs::new(self.world.now_ms))
+                it.engine.leadership.primary_role().serves(MonoMs::new(self.world.now_ms))
             })
         };
         (0..self.world.machines.len())

@@ -368,12 +368,7 @@ fn replies_do_not_wait_for_keys_that_are_still_being_copied() {
         let (now, slots) = (run.world.machines[0].now(run.world.now_ms), [key_slot(b"x")]);
         let node = run.world.machines[0].awake().expect("a node");
         assert_eq!(
-            node.engine.administration().assign_slots(
-                &node.keyspace,
-                &slots.into_iter().collect(),
-                group,
-                now
-            ),
+            node.engine.assign_slots(&node.keyspace, &slots.into_iter().collect(), group, now),
             Ok(1)
         );
         run.pass(8_000);
@@ -397,7 +392,7 @@ fn a_primary_that_has_to_hand_over_at_once_loses_no_reply() {
         run.apply(Fault::Failover, 0);
         let serves = |run: &Run, at: usize| {
             let node = run.world.machines[at].node.as_ref().expect("a node");
-            node.engine.roles().primary_role().is_held()
+            node.engine.leadership.primary_role().is_held()
         };
         let successor = loop {
             run.pass(1);

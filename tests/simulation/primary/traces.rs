@@ -37,7 +37,7 @@ impl Cluster {
                 .node
                 .as_ref()?
                 .engine
-                .roles()
+                .leadership
                 .primary_role()
                 .route(0, MonoMs::new(world.now_ms));
             let primary = world.primary_at(at)? as u32 + 1;

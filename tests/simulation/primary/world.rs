@@ -9,6 +9,7 @@ use headcount_config::Config;
 use headcount_replication::message::{
     ControlMessage, KIND_BATCH, KIND_CONTROL, KIND_STATES, is_of_round,
 };
+use headcount_replication::{Arrival, PeerRefusal};
 use headcount_replication::{ConnectionId, Packet, PeerFrame, QuorumMessage, Roster, SlotPhase};
 use headcount_testkit::engines::Node;
 use headcount_testkit::random::Random;
@@ -100,18 +101,18 @@ impl World {
     /// The group to which a running machine sends requests for the primary's keys.
     pub fn group_of_keys(&self, at: usize) -> String {
         let Node { engine, .. } = self.machines[at].node.as_ref().expect("a node");
-        engine.inspection().slot_map().assignment(key_slot(PREFIX.as_bytes())).owner().to_owned()
+        engine.membership.slot_map().assignment(key_slot(PREFIX.as_bytes())).owner().to_owned()
     }
 
     /// Whether a machine knows that the primary's keys are changing hands.
     pub fn is_handing_over(&self, at: usize) -> bool {
         let Node { engine, .. } = self.machines[at].node.as_ref().expect("a node");
-        engine.inspection().slot_map().assignment(key_slot(PREFIX.as_bytes())).phase()
+        engine.membership.slot_map().assignment(key_slot(PREFIX.as_bytes())).phase()
             == SlotPhase::HandingOver
     }
 
     pub fn roster(&self, at: usize) -> Option<&Roster> {
-        self.machines[at].node.as_ref().map(|node| node.engine.roles().roster())
+        self.machines[at].node.as_ref().map(|node| node.engine.leadership.roster())
     }
 
     /// The machine that another takes for the primary of its group.
@@ -195,7 +196,7 @@ impl World {
                 self.machines[at]
                     .node
                     .iter_mut()
-                    .for_each(|node| node.engine.persistence().close_epoch());
+                    .for_each(|node| node.engine.membership.close_epoch(&node.engine.logs));
                 self.machines[at].sync(now_ms);
                 return self.kill(at);
             }
@@ -205,18 +206,18 @@ impl World {
         let now = self.machines[at].now(now_ms);
         let Some(Node { engine, .. }) = self.machines[at].awake() else { return };
         for (.., address) in self.dials.extract_if(.., |it| it.1 == at && it.0 <= now_ms) {
-            engine.handshakes().not_reached(&address, now);
+            engine.refused(&address, Some(PeerRefusal::NotReady), now);
         }
         for (connection_id, connection) in
             self.connections.iter_mut().filter(|(_, it)| it.from == at)
         {
-            while let Some(frame) = engine.traffic().next_frame(*connection_id) {
+            while let Some(frame) = engine.next_frame(*connection_id) {
                 let bytes = connection.encode([&frame]);
                 connection.send(&bytes, now_ms);
             }
         }
         engine
-            .traffic()
+            .peers
             .take_closings()
             .into_iter()
             .for_each(|(connection_id, _)| self.close(at, connection_id));
@@ -231,7 +232,7 @@ impl World {
             for to in 0..self.machines.len() {
                 let (now, way) = (self.machines[to].now(self.now_ms), self.way(from, to));
                 if let Some(node) = self.machines[to].awake().filter(|_| way == Way::Open) {
-                    node.engine.traffic().receive_keepalive(NodeId::new(id), now);
+                    node.engine.peers.receive_keepalive(NodeId::new(id), now);
                 }
             }
         }
@@ -242,7 +243,7 @@ impl World {
         let (now, mut faulty) = (self.machines[at].now(self.now_ms), Vec::new());
         let closed = std::mem::take(&mut self.machines[at].closed);
         let Some(Node { engine, keyspace }) = self.machines[at].awake() else { return };
-        closed.into_iter().for_each(|connection_id| engine.handshakes().closed(connection_id, now));
+        closed.into_iter().for_each(|connection_id| engine.closed(connection_id, now));
         for (connection_id, it) in self.connections.iter_mut() {
             if it.to != at || ways[it.from] != Way::Open || it.arrive(self.now_ms) == 0 {
                 continue;
@@ -277,17 +278,12 @@ impl World {
         if !is_vacant && (way == Way::Silent || !self.machines[to].is_awake()) {
             return self.dials.push((self.now_ms + CONNECT_TIMEOUT_MS, from, address));
         }
-        let Some(greeting) =
-            self.machines[from].awake().map(|it| it.engine.handshakes().greeting())
-        else {
+        let Some(greeting) = self.machines[from].awake().map(|it| it.engine.greeting()) else {
             return;
         };
         let acceptor = self.machines[to].awake().filter(|_| !is_vacant);
         let answer = acceptor.map(|it| {
-            (
-                it.engine.handshakes().greeting(),
-                it.engine.handshakes().accept(connection_id, greeting, then),
-            )
+            (it.engine.greeting(), it.engine.accept(connection_id, greeting, Arrival::Direct, then))
         });
         let Some(Node { engine, .. }) = self.machines[from].awake() else { return };
         match answer {
@@ -295,14 +291,14 @@ impl World {
                 let delay_ms = self.random.between(1, self.delay_max_ms);
                 self.connections
                     .insert(connection_id, Connection::new(from, to, delay_ms, 100_000));
-                if engine.handshakes().opened(connection_id, &address, peer, resume, now).is_err() {
+                if engine.opened(connection_id, &address, peer, resume, now).is_err() {
                     self.close(from, connection_id);
                 }
             }
-            Some((_, Err(refusal))) => engine.handshakes().refused(&address, Some(refusal), now),
+            Some((_, Err(refusal))) => engine.refused(&address, Some(refusal), now),
             None => {
-                engine.failover().note_vacant(&address, now);
-                engine.handshakes().not_reached(&address, now);
+                engine.peers.note_vacant(&address);
+                engine.refused(&address, Some(PeerRefusal::NotReady), now);
             }
         }
     }

@@ -125,9 +125,9 @@ impl Checks {
     pub fn at_rest(&self, world: &World<'_>, clients: &Clients) -> Result<(), String> {
         for process in world.nodes.iter().filter_map(|node| node.process.as_ref()) {
             require!(process.engine.handles().readiness.is_ready(), "a node is loading");
-            let standoff = process.engine.inspection().status_without_keys(world.now(0)).standoff;
+            let standoff = process.engine.status(world.now(0)).standoff;
             require!(standoff.is_none(), "a node stays out: {standoff:?}");
-            require!(!process.engine.inspection().slot_map().is_moving(), "slots are moving");
+            require!(!process.engine.membership.slot_map().is_moving(), "slots are moving");
         }
         // The simulator's disks may fail at a shutdown, too.
         let has_stopped = world.boots.iter().any(|boot| boot.kept_drain.is_some());

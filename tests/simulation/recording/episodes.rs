@@ -171,7 +171,7 @@ impl Run<'_> {
             let process = world.nodes[node].process.as_ref().expect("it runs");
             process
                 .engine
-                .inspection()
+                .membership
                 .slot_map()
                 .ranges()
                 .any(|it| it.assignment.phase() == SlotPhase::Copying)
@@ -236,11 +236,7 @@ impl Run<'_> {
         for name in ROOMS.into_iter().chain([FEED, COUNTER, CROWD]) {
             let slot = [key_slot(name.as_bytes())].into_iter().collect();
             let to = self.random.pick(&["main", "b"]);
-            process
-                .engine
-                .administration()
-                .assign_slots(&process.keyspace, &slot, to, now)
-                .expect("nothing moves");
+            process.engine.assign_slots(&process.keyspace, &slot, to, now).expect("nothing moves");
         }
     }
 

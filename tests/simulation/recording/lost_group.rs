@@ -29,11 +29,7 @@ pub fn play(seed: u64) -> Result<Usage, String> {
     let lost = [ROOMS[0], random.pick(&[ROOMS[1], FEED])];
     let (slots, now) = (lost.iter().map(|it| key_slot(it.as_bytes())).collect(), world.now(0));
     let first = world.nodes[0].process.as_mut().expect("it runs");
-    first
-        .engine
-        .administration()
-        .assign_slots(&first.keyspace, &slots, "b", now)
-        .expect("nothing moves");
+    first.engine.assign_slots(&first.keyspace, &slots, "b", now).expect("nothing moves");
     clients.are_changing = true;
     pass(world, clients, 15_000)?;
     clients.are_changing = false;

@@ -119,18 +119,14 @@ impl Run<'_> {
     fn move_slots(&mut self) {
         let now = self.world.now(0);
         let process = self.world.nodes[0].process.as_mut();
-        let Some(process) = process.filter(|it| !it.engine.inspection().slot_map().is_moving())
+        let Some(process) = process.filter(|it| !it.engine.membership.slot_map().is_moving())
         else {
             return;
         };
         for name in COUNTERS {
             let slot = [key_slot(name.as_bytes())].into_iter().collect();
             let to = self.random.pick(&["main", "b"]);
-            process
-                .engine
-                .administration()
-                .assign_slots(&process.keyspace, &slot, to, now)
-                .expect("nothing moves");
+            process.engine.assign_slots(&process.keyspace, &slot, to, now).expect("nothing moves");
         }
     }
 

@@ -5,7 +5,9 @@ use crate::life::network::Connection;
 use crate::random::Random;
 use crate::simulator::runner::fix_hash_seed;
 use headcount_base::NodeId;
-use headcount_replication::{ConnectionId, InputFault, Place, ReplicationSettings, Status, Tunnel};
+use headcount_replication::{
+    Arrival, ConnectionId, InputFault, Place, ReplicationSettings, Status, Tunnel,
+};
 use headcount_store::{KeyRef, Keys, Mode};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -101,7 +103,7 @@ impl World {
         };
         let mut started = Node::with(settings, self.now_ms);
         let region = if self.has_labels { format!("r{}", self.regions[node]) } else { "".into() };
-        started.engine.notices_mut().set_place(Place { region, ..Place::default() });
+        started.engine.leadership.notices.set_place(Place { region, ..Place::default() });
         self.nodes[node] = Some(started);
     }
 
@@ -131,7 +133,7 @@ impl World {
     }
 
     pub fn status(&self, node: usize) -> Status {
-        self.node(node).engine.inspection().status_without_keys(at(self.now_ms))
+        self.node(node).engine.status(at(self.now_ms))
     }
 
     /// The node through which one reaches another.
@@ -187,10 +189,10 @@ impl World {
         let (mut dials, mut tunnels) = (Vec::new(), Vec::new());
         if running.is_due(self.now_ms) {
             running.tick(self.now_ms);
-            dials = running.engine.handshakes().dials(at(self.now_ms));
-            tunnels = running.engine.tunnels().due(at(self.now_ms));
+            dials = running.engine.dials(at(self.now_ms));
+            tunnels = running.engine.due_tunnels(at(self.now_ms));
         }
-        for (id, _) in running.engine.traffic().take_closings() {
+        for (id, _) in running.engine.peers.take_closings() {
             self.close(id, node);
         }
         for dial in dials {
@@ -209,7 +211,7 @@ impl World {
         let now = at(self.now_ms);
         let is_refused = tunnel.as_ref().is_some_and(|tunnel| {
             let relay = self.nodes[path[1]].as_mut();
-            relay.is_none_or(|it| it.engine.tunnels().address_for(tunnel.request, now).is_none())
+            relay.is_none_or(|it| it.engine.peers.address_for(tunnel.request, now).is_none())
         });
         let is_running = path.iter().all(|node| self.nodes[*node].is_some());
         let takes_ms = match (is_refused || !is_running, self.is_open(&path)) {
@@ -226,17 +228,18 @@ impl World {
         let (now, from, to) = (at(self.now_ms), path[0], path[path.len() - 1]);
         let (gets_through, way_ms) = (*gets_through && self.is_open(path), self.way_ms(path));
         let Ok([Some(dialler), acceptor]) = self.nodes.get_disjoint_mut([from, to]) else { return };
-        let is_wanted = tunnel.as_ref().is_none_or(|it| dialler.engine.tunnels().is_wanted(it));
+        let is_wanted = tunnel.as_ref().is_none_or(|it| dialler.engine.peers.wants_tunnel(it));
         let mut refusal = None;
         if let Some(acceptor) = acceptor.as_mut().filter(|_| gets_through && is_wanted) {
             self.handshakes += 1;
             let (id, engine, other) = (self.handshakes, &mut dialler.engine, &mut acceptor.engine);
-            let (mine, theirs) = (engine.handshakes().greeting(), other.handshakes().greeting());
+            let (mine, theirs) = (engine.greeting(), other.greeting());
             let opened = match tunnel {
-                Some(tunnel) => (other.tunnels().accept(id, mine, now))
-                    .and_then(|resume| engine.tunnels().opened(id, tunnel, (theirs, resume), now)),
-                None => (other.handshakes().accept(id, mine, now))
-                    .and_then(|it| engine.handshakes().opened(id, address, theirs, it, now)),
+                Some(tunnel) => (other.accept(id, mine, Arrival::Tunnel, now))
+                    .and_then(|resume| engine.opened(id, &tunnel.address, theirs, resume, now))
+                    .map(|()| engine.peers.note_tunnel(tunnel, now)),
+                None => (other.accept(id, mine, Arrival::Direct, now))
+                    .and_then(|it| engine.opened(id, address, theirs, it, now)),
             };
             if opened.is_ok() {
                 let connection = Connection::new(from, to, way_ms, BYTES_PER_MS);
@@ -247,8 +250,8 @@ impl World {
             refusal = opened.err();
         }
         match tunnel {
-            Some(tunnel) => dialler.engine.tunnels().failed(tunnel),
-            None => dialler.engine.handshakes().refused(address, refusal, now),
+            Some(tunnel) => dialler.engine.peers.note_failed_tunnel(tunnel),
+            None => dialler.engine.refused(address, refusal, now),
         }
     }
 
@@ -277,7 +280,7 @@ impl World {
             let connection = &mut self.wires.get_mut(&id).expect("a wire").connection;
             let (now, bytes) = (at(self.now_ms), connection.arrive(self.now_ms) as u64);
             let Some(Node { engine, keyspace }) = &mut self.nodes[connection.to] else { continue };
-            engine.traffic().transferred(id, bytes, now);
+            engine.peers.transferred(id, bytes, now);
             while let Some(frame) = connection.reader.next_frame().expect("a good frame") {
                 let received = engine.receive(keyspace, id, &frame, now);
                 assert!(matches!(received, Ok(_) | Err(InputFault::Superseded)), "{received:?}");
@@ -288,14 +291,13 @@ impl World {
     fn send(&mut self) {
         for (id, Wire { connection, path }) in &mut self.wires {
             let Some(node) = &mut self.nodes[connection.from] else { continue };
-            let mut traffic = node.engine.traffic();
             while connection.has_room() {
                 let frames =
-                    Vec::from_iter(std::iter::from_fn(|| traffic.next_frame(*id)).take(32));
+                    Vec::from_iter(std::iter::from_fn(|| node.engine.next_frame(*id)).take(32));
                 if frames.is_empty() {
                     break;
                 }
-                let bundles = traffic.takes_bundles(NodeId::new(self.ids[connection.to]));
+                let bundles = node.engine.peers.takes_bundles(NodeId::new(self.ids[connection.to]));
                 (connection.writer.shortens, connection.writer.bundles) = (true, bundles);
                 let bytes = connection.encode(&frames);
                 connection.send(&bytes, self.now_ms);

@@ -5,6 +5,7 @@ use super::node::{Process, index_of};
 use super::plan::NodeIndex;
 use super::world::{Event, World};
 use headcount_base::NodeId;
+use headcount_replication::Arrival;
 use headcount_replication::batch::split_batch;
 use headcount_replication::message::{EmptyBatches, KIND_BATCH, KIND_EMPTY_BATCHES};
 use headcount_replication::{ConnectionId, Greeting, Now, PeerFrame, PeerRefusal, Resume, Tunnel};
@@ -23,9 +24,9 @@ impl World<'_> {
     pub fn dial_all(&mut self, index: NodeIndex) {
         let now = self.now(index);
         let Some(process) = &mut self.nodes[index].process else { return };
-        let dials = process.engine.handshakes().dials(now);
+        let dials = process.engine.dials(now);
         let has_tunnels = !self.plan.setting.regions.is_empty();
-        let tunnels = if has_tunnels { process.engine.tunnels().due(now) } else { Vec::new() };
+        let tunnels = if has_tunnels { process.engine.due_tunnels(now) } else { Vec::new() };
         dials.iter().for_each(|dial| self.dial(index, &dial.address, None));
         tunnels.into_iter().for_each(|tunnel| self.ask_relay(index, tunnel));
     }
@@ -35,17 +36,18 @@ impl World<'_> {
         let node = index_of(&tunnel.relay_address).expect("the address of a node");
         let (now, is_reached) =
             (self.now(node), !self.is_paused(node) && !self.network.is_cut(index, node));
-        let relay =
-            self.nodes[node].process.as_mut().filter(|_| is_reached).and_then(|it| {
-                it.engine.tunnels().address_for(tunnel.request, now).map(|_| it.number)
-            });
+        let relay = self.nodes[node]
+            .process
+            .as_mut()
+            .filter(|_| is_reached)
+            .and_then(|it| it.engine.peers.address_for(tunnel.request, now).map(|_| it.number));
         match (relay, &mut self.nodes[index].process) {
             (Some(process), _) => {
                 self.note(|| format!("node {index} tunnels through node {node}"));
                 let address = tunnel.address.clone();
                 self.dial(index, &address, Some(Relay { node, process, tunnel }));
             }
-            (None, Some(process)) => process.engine.tunnels().failed(&tunnel),
+            (None, Some(process)) => process.engine.peers.note_failed_tunnel(&tunnel),
             (None, None) => {}
         }
     }
@@ -57,10 +59,10 @@ impl World<'_> {
             return;
         };
         let Some(acceptor) = index_of(address).filter(|acceptor| *acceptor != index) else {
-            process.engine.handshakes().refused(address, None, now);
+            process.engine.refused(address, None, now);
             return;
         };
-        let (greeting, number) = (process.engine.handshakes().greeting(), process.number);
+        let (greeting, number) = (process.engine.greeting(), process.number);
         let dialler = (index, number);
         let connection_id = self.network.dial(dialler, acceptor, address, greeting, self.now_ms);
         self.network.connections.entry(connection_id).and_modify(|it| it.relay = relay);
@@ -89,10 +91,10 @@ impl World<'_> {
         let Some(process) = self.nodes[to].process.as_mut().filter(|_| !is_leaving) else {
             return self.fail_dial(connection_id);
         };
-        let mine = process.engine.handshakes().greeting();
+        let mine = process.engine.greeting();
         let answer = match is_tunnel {
-            true => process.engine.tunnels().accept(connection_id, greeting, now),
-            false => process.engine.handshakes().accept(connection_id, greeting, now),
+            true => process.engine.accept(connection_id, greeting, Arrival::Tunnel, now),
+            false => process.engine.accept(connection_id, greeting, Arrival::Direct, now),
         };
         let answer = answer.map(|resume| (mine, resume));
         let number = process.number;
@@ -144,7 +146,7 @@ impl World<'_> {
             }
             refusal => {
                 let refusal = refusal.and_then(Result::err);
-                process.engine.handshakes().refused(&address, refusal, now);
+                process.engine.refused(&address, refusal, now);
                 self.drop_connection(connection_id);
                 return self.follow_up(from);
             }
@@ -257,15 +259,15 @@ impl World<'_> {
             return;
         }
         let Some(process) = &mut self.nodes[index].process else { return };
-        process.engine.persistence().note_files_aside();
-        if process.engine.durability().wants_sync() || process.engine.durability().holds_back() {
+        process.engine.membership.note_files_aside();
+        if process.engine.wants_sync() {
             self.persist(index);
         }
         let Some(process) = &mut self.nodes[index].process else { return };
-        let (number, closings) = (process.number, process.engine.traffic().take_closings());
+        let (number, closings) = (process.number, process.engine.peers.take_closings());
         let incarnation = process.engine.settings().incarnation;
         let is_renewed = std::mem::replace(&mut process.incarnation, incarnation) != incarnation;
-        if is_renewed && process.engine.handshakes().is_new() {
+        if is_renewed && process.engine.catching_up.is_new() {
             self.give_up(index);
             self.deliveries.restart_reader(index);
             self.note(|| format!("node {index} gives up its data"));
@@ -291,10 +293,10 @@ impl World<'_> {
         while self.network.has_room(connection_id) {
             let Some(process) = &mut self.nodes[index].process else { return };
             let Some(connection) = self.network.connections.get_mut(&connection_id) else { return };
-            let mut traffic = process.engine.traffic();
+            let engine = &mut process.engine;
             connection.writer.bundles =
-                traffic.takes_bundles(NodeId::new(connection.acceptor as u32 + 1));
-            let frames = std::iter::from_fn(|| traffic.next_frame(connection_id));
+                engine.peers.takes_bundles(NodeId::new(connection.acceptor as u32 + 1));
+            let frames = std::iter::from_fn(|| engine.next_frame(connection_id));
             let frames = Vec::from_iter(frames.take(if connection.writer.bundles { 8 } else { 1 }));
             if frames.is_empty() {
                 return;
@@ -337,7 +339,7 @@ impl World<'_> {
             && Some(running.number) == process
         {
             match (was, side) {
-                (End::Open, _) => running.engine.handshakes().closed(connection_id, now),
+                (End::Open, _) => running.engine.closed(connection_id, now),
                 // The connection attempt has failed.
                 (_, Side::Dialler) => running.fail_dial(&address, relay, now),
                 _ => {}
@@ -413,16 +415,20 @@ impl Process {
         now: Now,
     ) -> Result<(), PeerRefusal> {
         let Some(tunnel) = tunnel else {
-            return self.engine.handshakes().opened(connection_id, address, peer, resume, now);
+            return self.engine.opened(connection_id, address, peer, resume, now);
         };
-        let opened = self.engine.tunnels().opened(connection_id, &tunnel, (peer, resume), now);
-        opened.inspect_err(|_| self.engine.tunnels().failed(&tunnel))
+        let opened = self.engine.opened(connection_id, &tunnel.address, peer, resume, now);
+        match opened {
+            Ok(()) => self.engine.peers.note_tunnel(&tunnel, now),
+            Err(_) => self.engine.peers.note_failed_tunnel(&tunnel),
+        }
+        opened
     }
 
     fn fail_dial(&mut self, address: &str, relay: Option<Relay>, now: Now) {
         match relay {
-            Some(relay) => self.engine.tunnels().failed(&relay.tunnel),
-            None => self.engine.handshakes().refused(address, None, now),
+            Some(relay) => self.engine.peers.note_failed_tunnel(&relay.tunnel),
+            None => self.engine.refused(address, None, now),
         }
     }
 }

@@ -152,8 +152,7 @@ impl World<'_> {
     /// garbage without them.
     pub fn look_for_unmet_nodes(&mut self, node: NodeIndex) {
         let Some(process) = &self.nodes[node].process else { return };
-        let Status { peers, view_agreed, sync_rounds, .. } =
-            process.engine.inspection().status_without_keys(self.now(node));
+        let Status { peers, view_agreed, sync_rounds, .. } = process.engine.status(self.now(node));
         if view_agreed && sync_rounds > 0 && peers.len() + 1 >= self.plan.setting.nodes {
             self.survival.note_met_all(node);
         }

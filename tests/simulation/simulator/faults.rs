@@ -10,6 +10,7 @@ use super::world::{Boot, Event, MemoryFate, NODES_MAX, World};
 use crate::faulty_storage::Faults;
 use headcount_base::NodeId;
 use headcount_replication::Status;
+use headcount_store::DrainExtent;
 use std::collections::BTreeMap;
 
 /// Time that a leaving node has to hand over its data.
@@ -163,13 +164,13 @@ impl World<'_> {
             return Ok(());
         };
         if process.log.is_none() {
-            process.engine.administration().leave(&process.keyspace, now);
+            process.engine.leave(&process.keyspace, now);
             self.nodes[index].is_gone = true;
             self.follow_up(index);
             self.at(self.now_ms + STOP_MS, Event::Stopped(index));
             return Ok(());
         }
-        process.engine.flush(&process.keyspace, now);
+        process.engine.flush(&process.keyspace, DrainExtent::Whole, now);
         process.take(now);
         if !process.keeps_log {
             // The first call may only complete a snapshot that had begun earlier.
@@ -179,7 +180,7 @@ impl World<'_> {
         self.nodes[index].commit();
         self.follow_up(index);
         if let Some(process) = &mut self.nodes[index].process {
-            process.engine.persistence().close_epoch();
+            process.engine.membership.close_epoch(&process.engine.logs);
             process.take(now);
         }
         self.nodes[index].commit();
@@ -265,10 +266,10 @@ impl World<'_> {
             return;
         }
         process.engine.tick(&process.keyspace, now);
-        process.engine.flush(&process.keyspace, now);
-        process.engine.persistence().begin_snapshot();
+        process.engine.flush(&process.keyspace, DrainExtent::Whole, now);
+        process.engine.begin_snapshot();
         process.take(now);
-        let memory = process.engine.durability().replica_state_record();
+        let memory = process.engine.replica_state().record();
         let is_durable = self.nodes[index].commit();
         self.go_on_writing(index, RETRY_MS);
         self.follow_up(index);
@@ -310,11 +311,11 @@ impl World<'_> {
     fn end_snapshot(&mut self, index: NodeIndex, exists: bool) {
         let now = self.now(index);
         let Some(process) = &mut self.nodes[index].process else { return };
-        process.engine.persistence().end_snapshot(exists);
+        process.engine.end_snapshot(exists);
         if !process.keeps_log {
-            process.engine.flush(&process.keyspace, now);
+            process.engine.flush(&process.keyspace, DrainExtent::Whole, now);
             process.take(now);
-            process.engine.persistence().suspend_journal(now.wall_ms);
+            process.engine.logs.suspend_journal(now.wall_ms);
         }
         self.go_on_writing(index, RETRY_MS);
         self.follow_up(index);
@@ -323,7 +324,7 @@ impl World<'_> {
     fn leave(&mut self, index: NodeIndex) {
         let now = self.now(index);
         let Some(process) = &mut self.nodes[index].process else { return };
-        process.engine.administration().leave(&process.keyspace, now);
+        process.engine.leave(&process.keyspace, now);
         self.nodes[index].is_gone = true;
         self.follow_up(index);
         self.at(self.now_ms + LEAVE_MS, Event::Left(index));
@@ -339,7 +340,7 @@ impl World<'_> {
     fn forget(&mut self, on: NodeIndex, node: NodeIndex) {
         let id = self.nodes[node].id();
         let Some(process) = &mut self.nodes[on].process else { return };
-        process.engine.administration().forget(NodeId::new(id));
+        process.engine.forget(NodeId::new(id));
         self.follow_up(on);
     }
 
@@ -375,7 +376,7 @@ impl World<'_> {
         }
         for index in running {
             if let Some(process) = &mut self.nodes[index].process {
-                process.engine.administration().meet(address_of(on));
+                process.engine.peers.meet(&address_of(on));
             }
         }
     }
@@ -385,7 +386,7 @@ impl World<'_> {
     pub fn empty_outsiders(&mut self) -> Result<(), String> {
         let status = |index: NodeIndex| {
             let process = self.nodes[index].process.as_ref()?;
-            Some((index, process.engine.inspection().status_without_keys(self.now(index))))
+            Some((index, process.engine.status(self.now(index))))
         };
         let running: Vec<_> = (0..NODES_MAX).filter_map(status).collect();
         let side_of = |(index, status): &(NodeIndex, Status)| {
@@ -406,7 +407,7 @@ impl World<'_> {
         for index in others {
             self.start(index);
             if let Some(process) = &mut self.nodes[index].process {
-                process.engine.administration().meet(address_of(side[0]));
+                process.engine.peers.meet(&address_of(side[0]));
             }
         }
         Ok(())

@@ -75,12 +75,7 @@ impl World<'_> {
     pub fn assign(&mut self, on: NodeIndex, units: u32, to: usize) {
         let (now, slots) = (self.now(on), slots_of(units));
         let Some(process) = &mut self.nodes[on].process else { return };
-        let moved = process.engine.administration().assign_slots(
-            &process.keyspace,
-            &slots,
-            GROUPS[to],
-            now,
-        );
+        let moved = process.engine.assign_slots(&process.keyspace, &slots, GROUPS[to], now);
         self.note(|| format!("node {on} moves {units:b} to {}: {moved:?}", GROUPS[to]));
         self.follow_up(on);
     }
@@ -134,7 +129,7 @@ impl World<'_> {
         for node in self.nodes.iter().filter(|node| self.group_of(node.index) != GROUPS[0]) {
             let Some(process) = &node.process else { continue };
             let all = (0..=COPIES).map(|key_id| key_slot(name_of(key_id).as_bytes())).collect();
-            if process.engine.inspection().slot_map().is_moving() {
+            if process.engine.membership.slot_map().is_moving() {
                 return Err(format!("node {} knows of a move under way", node.index));
             }
             if process.keyspace.digests().has_keys_in(&all) {

@@ -132,19 +132,21 @@ impl Node {
         let mut engine =
             ReplicationEngine::new(settings(setting, replica, incarnation), random.next(), now);
         let region = setting.regions.get(self.index).map(u64::to_string).unwrap_or_default();
-        engine.notices_mut().set_place(Place { region, ..Place::default() });
+        engine.leadership.notices.set_place(Place { region, ..Place::default() });
         if setting.durable {
-            engine.persistence().keep_journal();
+            engine.logs.keep_journal();
         }
         if let Some(memory) = memory {
             engine.resume(&keyspace, memory, now).expect("the last memory");
         }
         let keeps_log = !setting.snapshots_only || random.chance(200);
         match keeps_log {
-            true => engine.persistence().resume_journal(),
-            false => engine.persistence().suspend_journal(now.wall_ms),
+            true => engine.logs.resume_journal(),
+            false => engine.logs.suspend_journal(now.wall_ms),
         }
-        keyspace.converter().rewrite_as(engine.identity().writes_as(), now.wall_ms.get());
+        keyspace
+            .converter()
+            .rewrite_as(engine.membership.identity().writes_as(), now.wall_ms.get());
         let incarnation = engine.settings().incarnation;
         let mut process = Process {
             engine,
@@ -207,7 +209,7 @@ impl Node {
         let Some(log) = &mut process.log else { return true };
         let is_done = log.commit();
         while let Some(group) = log.take_durable() {
-            process.engine.persistence().note_durable(group.group);
+            process.engine.note_durable(group.group);
             log.logged.push_back(group);
         }
         // Without a log, a group would only be restored once a snapshot has it, which is later.
@@ -247,7 +249,7 @@ impl Process {
         let Some(log) = self.log.as_mut().filter(|_| self.keeps_log) else { return };
         let Some(redo) = &mut log.redo else { return };
         let wrote = self.engine.handles().progress.ticket();
-        if self.engine.persistence().write_redo(&self.keyspace, DrainExtent::Whole, redo, now) {
+        if self.engine.write_redo(&self.keyspace, DrainExtent::Whole, redo, now) {
             self.acknowledged = wrote;
         }
         log.write_back();
@@ -257,7 +259,7 @@ impl Process {
     /// drain.
     pub fn take(&mut self, now: Now) {
         let Some(log) = &mut self.log else { return };
-        if let Some(group) = self.engine.persistence().take_record_group(&self.keyspace, now) {
+        if let Some(group) = self.engine.take_record_group(&self.keyspace, now) {
             log.take(group, self.engine.handles().progress.ticket() - 1, self.last_stamp);
         }
     }

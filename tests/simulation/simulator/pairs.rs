@@ -80,13 +80,13 @@ impl World<'_> {
         let now = self.now(index);
         let process = self.nodes[index].process.as_mut();
         let is_complete = |engine: &ReplicationEngine| {
-            engine.handles().readiness.is_ready() && !engine.inspection().awaits_comparison()
+            engine.handles().readiness.is_ready() && !engine.status(now).awaits_comparison
         };
         let Some(process) = process.filter(|process| is_complete(&process.engine)) else {
             return Ok(());
         };
         if process.compared_as != Some(process.incarnation) {
-            let peers = process.engine.inspection().status_without_keys(now).peers;
+            let peers = process.engine.status(now).peers;
             if !peers.iter().any(|peer| peer.out_up() && matches!(peer.service, Service::Since(_)))
             {
                 return Ok(());

@@ -129,8 +129,7 @@ impl World<'_> {
     /// Records that a node has acknowledged the latest events.
     pub fn note_acknowledged(&mut self, node: NodeIndex) {
         let Some(process) = &self.nodes[node].process else { return };
-        let last_batch =
-            process.engine.inspection().status_without_keys(self.now(node)).stream_batches;
+        let last_batch = process.engine.status(self.now(node)).stream_batches;
         self.survival.acknowledged.resize(self.history.len(), (self.now_ms, last_batch));
         let batches = self.survival.batches.range((process.number, 0)..(process.number + 1, 0));
         let received = batches.map(|((_, epoch), last)| (*epoch, *last)).collect();

@@ -134,7 +134,7 @@ impl World<'_> {
         let running = self.running();
         for index in &running {
             let Some(process) = &self.nodes[*index].process else { continue };
-            let status = process.engine.inspection().status(&process.keyspace, self.now(*index));
+            let status = process.engine.status(self.now(*index)).with_keys(&process.keyspace);
             let kept = self.ends_alone(*index);
             waits_for_nothing(&status, running.len(), kept)
                 .map_err(|why| format!("node {index}: {why}{}", self.invisible(*index)))?;

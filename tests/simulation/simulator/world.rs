@@ -321,7 +321,7 @@ impl<'p> World<'p> {
             let step_ms = if self.plan.seed % 5 == 4 { 1 } else { self.plan.setting.tick_ms };
             let noticed_ms = (self.now_ms + 1).next_multiple_of(step_ms);
             wake_ms =
-                wake_ms.min(noticed_ms.max(node.virtual_ms(process.engine.next_drain_ms().get())));
+                wake_ms.min(noticed_ms.max(node.virtual_ms(process.engine.ticks.drain_ms().get())));
         }
         let wake_ms = wake_ms.max(self.now_ms + 1);
         if let Some(process) = self.nodes[index].process.as_mut().filter(|it| wake_ms < it.wake_ms)
@@ -349,7 +349,7 @@ impl<'p> World<'p> {
             // The server refuses commands until the node is ready.
             return Ok(());
         }
-        let is_alone = process.engine.inspection().status_without_keys(now).peers.is_empty();
+        let is_alone = process.engine.status(now).peers.is_empty();
         let is_restarted =
             boots[..process.number].iter().any(|boot| boot.memory == boots[process.number].memory);
         self.is_pair_split |= is_restarted && matches!(command, Command::TouchPair { .. });

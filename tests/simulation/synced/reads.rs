@@ -149,15 +149,14 @@ impl Run<'_> {
     fn move_keys(&mut self, awaits_hand_over: bool) -> Result<(), String> {
         let (now, slots) = (self.world.now(0), KEYS.map(|key| key_slot(key.as_bytes())));
         let process = self.world.nodes[0].process.as_mut().ok_or("node 0 is down")?;
-        let is_here = process.engine.inspection().slot_map().assignment(slots[0]).to() == "main";
+        let is_here = process.engine.membership.slot_map().assignment(slots[0]).to() == "main";
         let (all, to) = (slots.into_iter().collect(), if is_here { "b" } else { "main" });
-        let assigned =
-            process.engine.administration().assign_slots(&process.keyspace, &all, to, now);
+        let assigned = process.engine.assign_slots(&process.keyspace, &all, to, now);
         assigned.map_err(|error| format!("{error:?}"))?;
         let is_copying = |world: &World<'_>| {
             let mut engines = world.nodes[0].process.iter().map(|it| &it.engine);
             engines.any(|it| {
-                it.inspection().slot_map().assignment(slots[0]).phase() == SlotPhase::Copying
+                it.membership.slot_map().assignment(slots[0]).phase() == SlotPhase::Copying
             })
         };
         let until_ms = self.world.now_ms + SETTLE_MS;
@@ -204,7 +203,7 @@ impl Run<'_> {
         let slot = key_slot(KEYS[0].as_bytes());
         let mut engines = self.world.nodes.iter().flat_map(|it| &it.process).map(|it| &it.engine);
         engines.any(|it| {
-            it.inspection().slot_map().assignment(slot).is_kept_by(self.world.group_of(node))
+            it.membership.slot_map().assignment(slot).is_kept_by(self.world.group_of(node))
         })
     }
 
@@ -219,7 +218,7 @@ impl Run<'_> {
             self.pass(STEP_MS)?;
             let mut processes = self.world.nodes.iter().flat_map(|it| &it.process);
             if self.removed.is_some()
-                || processes.any(|it| it.engine.inspection().slot_map().is_moving())
+                || processes.any(|it| it.engine.membership.slot_map().is_moving())
             {
                 written = self.writes.len();
             }

@@ -60,7 +60,7 @@ impl Mesh {
         for other in (0..self.nodes.len()).filter(|other| *other != node) {
             let connections = [connection(node, other), connection(other, node)];
             self.slow.take_if(|slow| connections.contains(&slow.connection));
-            while self.nodes[node].engine.traffic().next_frame(connections[0]).is_some() {}
+            while self.nodes[node].engine.next_frame(connections[0]).is_some() {}
             self.nodes[node].closed(&connections, ms);
             self.nodes[other].closed(&connections, ms);
         }
@@ -110,7 +110,7 @@ impl Mesh {
             self.nodes.iter_mut().for_each(|node| node.tick(ms));
             self.exchange_all(ms);
             if let Some(slow) = self.slow.as_ref().filter(|slow| !slow.on_its_way.is_empty()) {
-                self.nodes[slow.connection as usize % NODES_MAX].engine.traffic().transferred(
+                self.nodes[slow.connection as usize % NODES_MAX].engine.peers.transferred(
                     slow.connection,
                     1,
                     at(ms),
@@ -131,7 +131,7 @@ impl Mesh {
                 };
                 node.tick(ms);
                 // Nothing answers at the addresses of nodes that are cut off.
-                node.engine.handshakes().dials(at(ms));
+                node.engine.dials(at(ms));
                 ticks += 1;
             }
         }
@@ -178,9 +178,11 @@ impl Mesh {
         let mut sent = Vec::new();
         for from in senders {
             let engine = &mut self.nodes[from].engine;
-            for connection in engine.traffic().connections_with_frames().collect::<Vec<_>>() {
+            let waiting =
+                engine.peers.outgoing_ids().filter_map(|it| engine.connection_with_frames(it.0));
+            for connection in waiting.collect::<Vec<_>>() {
                 let (frames, to) = (
-                    std::iter::from_fn(|| engine.traffic().next_frame(connection)),
+                    std::iter::from_fn(|| engine.next_frame(connection)),
                     connection as usize % NODES_MAX,
                 );
                 sent.extend(frames.map(|frame| Sent { from, to, frame }));
@@ -202,7 +204,7 @@ impl Mesh {
         let ways = (0..count).flat_map(|from| (0..count).map(move |to| (from, to)));
         for (from, to) in ways.filter(|(from, to)| from != to) {
             let connection = connection(from, to);
-            while let Some(frame) = self.nodes[from].engine.traffic().next_frame(connection) {
+            while let Some(frame) = self.nodes[from].engine.next_frame(connection) {
                 let slow = self.slow.as_mut().filter(|slow| slow.connection == connection);
                 match slow.filter(|slow| slow.kind == frame.kind() || !slow.on_its_way.is_empty()) {
                     Some(slow) => slow.on_its_way.push_back(frame),

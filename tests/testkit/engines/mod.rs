@@ -5,7 +5,7 @@ pub mod mesh;
 use headcount_base::{MonoMs, NodeId, UnixMs};
 use headcount_crdt::Key;
 use headcount_replication::{
-    ConnectionId, EncodedFrame, FrameReader, FrameWriter, InputFault, Now, PeerRefusal,
+    Arrival, ConnectionId, EncodedFrame, FrameReader, FrameWriter, InputFault, Now, PeerRefusal,
     ReplicaState, ReplicationEngine, ReplicationSettings,
 };
 use headcount_store::{ChangeHistory, KeyRef, Keyspace, Mode};
@@ -45,8 +45,8 @@ impl Node {
 
     /// Makes the node's state and the named keys durable. To be called after a tick.
     pub fn persist(&mut self, names: &[&[u8]]) -> Disk {
-        let memory = self.engine.durability().replica_state();
-        self.engine.persistence().persisted(&memory);
+        let memory = self.engine.replica_state();
+        self.engine.logs.persisted(&memory);
         let state = |name: &&[u8]| Some((name.to_vec(), self.keyspace.states().get(0, name)?));
         Disk { memory, states: names.iter().filter_map(state).collect() }
     }
@@ -58,7 +58,7 @@ impl Node {
     /// Whether the engine asks for a tick.
     pub fn is_due(&self, ms: u64) -> bool {
         self.engine.next_wake_ms() <= at(ms).mono_ms
-            || self.keyspace.has_dirty() && self.engine.next_drain_ms() <= at(ms).mono_ms
+            || self.keyspace.has_dirty() && self.engine.ticks.drain_ms() <= at(ms).mono_ms
     }
 
     pub fn count(&self, name: &[u8], ms: u64) {
@@ -87,13 +87,11 @@ impl Node {
     }
 
     pub fn tombstones(&self, ms: u64) -> u64 {
-        self.engine.inspection().status(&self.keyspace, at(ms)).tombstones_waiting
+        self.engine.status(at(ms)).with_keys(&self.keyspace).tombstones_waiting
     }
 
     pub fn closed(&mut self, connections: &[ConnectionId], ms: u64) {
-        connections
-            .iter()
-            .for_each(|connection| self.engine.handshakes().closed(*connection, at(ms)));
+        connections.iter().for_each(|connection| self.engine.closed(*connection, at(ms)));
     }
 }
 
@@ -142,11 +140,11 @@ pub fn dial(
     ms: u64,
 ) -> Result<(), PeerRefusal> {
     let address = to.engine.settings().address.clone();
-    let (mine, theirs) = (from.engine.handshakes().greeting(), to.engine.handshakes().greeting());
-    match to.engine.handshakes().accept(connection, mine, at(ms)) {
-        Ok(resume) => from.engine.handshakes().opened(connection, &address, theirs, resume, at(ms)),
+    let (mine, theirs) = (from.engine.greeting(), to.engine.greeting());
+    match to.engine.accept(connection, mine, Arrival::Direct, at(ms)) {
+        Ok(resume) => from.engine.opened(connection, &address, theirs, resume, at(ms)),
         Err(refusal) => {
-            from.engine.handshakes().refused(&address, Some(refusal.clone()), at(ms));
+            from.engine.refused(&address, Some(refusal.clone()), at(ms));
             Err(refusal)
         }
     }
@@ -159,7 +157,7 @@ pub fn hand_over(from: &mut Node, to: &mut Node, connection: ConnectionId, ms: u
 
 /// Delivers the next frame that `from` has to send. Returns whether there was one.
 pub fn hand_over_one(from: &mut Node, to: &mut Node, connection: ConnectionId, ms: u64) -> bool {
-    let frame = from.engine.traffic().next_frame(connection);
+    let frame = from.engine.next_frame(connection);
     frame.iter().for_each(|frame| deliver(frame, to, connection, ms));
     frame.is_some()
 }

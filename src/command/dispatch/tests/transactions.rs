@@ -1,4 +1,5 @@
 use super::*;
+use headcount_store::DrainExtent;
 use std::sync::atomic::Ordering;
 
 #[test]
@@ -228,7 +229,7 @@ fn peers_hear_of_all_of_a_transaction_or_of_nothing() {
             batch.push((drained.db, drained.name.to_vec(), state));
         };
         let target = headcount_store::DrainTarget::Peers { now_ms: NOW_MS };
-        node.keyspace.drain(target, headcount_store::DrainExtent::Whole, &mut take);
+        node.keyspace.drain(target, DrainExtent::Whole, &mut take);
         for (db, name, state) in batch {
             there.merge_delta(db, &name, &state, NOW_MS);
         }

@@ -57,7 +57,7 @@ impl PeerState {
 
     /// Returns the contact with the peer, which `is_responsive` or not. `is_overdue` judges the
     /// length of a silence. A peer that is lost does not come back by a stall of this node.
-    pub(crate) fn review_contact(
+    pub(in crate::peers) fn review_contact(
         &mut self,
         is_responsive: bool,
         is_overdue: impl Fn(u64) -> bool,

@@ -38,9 +38,15 @@ fn notice(service: Service, tls_port: u16) -> Notice {
     }
 }
 
-fn notices() -> [(Notice, &'static str); 4] {
+fn notices() -> [(Notice, &'static str); 5] {
     let place = Place { region: "r".into(), zone: "z".into() };
+    let without_quorum = crate::wire::WithoutQuorum { is_current: true, served: 3 };
+    let candidacy = Some(Candidacy { without_quorum, ..Candidacy::default() });
     [
+        (
+            Notice { candidacy, ..notice(Service::Loading, 0) },
+            "ffffffffff 00 0168 eb31 00 07 01010101010101010101010101010101 02 000000 00 00 00 00 00 00 00 01 03",
+        ),
         (
             Notice { place, fetches_from_afar: true, ..notice(Service::Loading, 0) },
             "ffffffffff 00 0168 eb31 00 07 01010101010101010101010101010101 02 000000 00 00 00 00 0172 017a 01",
@@ -75,15 +81,6 @@ fn slot_map() -> (SlotMap, &'static str) {
     let hex = "fdfdfdfdfd 01 07 01 0162 02 05 01 00 09 0702 046d61696e 0162 \
         07 00 02 00 0000 046d61696e 046d61696e";
     (map, hex)
-}
-
-fn standings() -> [((Standing, VersionVector), &'static str); 2] {
-    let consent = Some(Consent { bid: 5, connected: vec![NodeId::new(6), NodeId::new(8)] });
-    let standing = Standing { bid: Some(4), last_served: 3, consent };
-    [
-        (Default::default(), "fbfbfbfbfb 00 00 00 00"),
-        ((standing, vector(9)), "fbfbfbfbfb 0104 03 01 05 020608 01070209"),
-    ]
 }
 
 fn recorder_messages() -> [(RecorderMessage, &'static str); 10] {
@@ -228,8 +225,14 @@ fn of_the_primary() -> [(Packet<'static>, &'static str); 9] {
         seniority: 5,
         contact: Contact::Silent,
     });
-    let candidacy =
-        Some(Candidacy { merit, choice, tenure: Some(6), takeovers: Some(9), served_ms: 8 });
+    let candidacy = Some(Candidacy {
+        merit,
+        choice,
+        tenure: Some(6),
+        takeovers: Some(9),
+        served_ms: 8,
+        ..Default::default()
+    });
     let voters = VoterRecord {
         promised: 3,
         ballot: 2,
@@ -237,8 +240,13 @@ fn of_the_primary() -> [(Packet<'static>, &'static str); 9] {
         sets: vec![vec![NodeId::new(7)]],
         ..VoterRecord::default()
     };
-    let vote =
-        Vote { tenure: 6, id: 5, may: vector(9), fence_ms: UnixMs::new(4), voters: voters.clone() };
+    let vote = Vote {
+        tenure: 6,
+        id: 5,
+        may: vector(9),
+        ceiling_ms: UnixMs::new(4),
+        voters: voters.clone(),
+    };
     let probe = Probe {
         vote: 5,
         drain: 1,
@@ -265,7 +273,7 @@ fn of_the_primary() -> [(Packet<'static>, &'static str); 9] {
         (
             Packet::Quorum(QuorumMessage::Release {
                 slot_map: 5,
-                fence_ms: UnixMs::new(1),
+                ceiling_ms: UnixMs::new(1),
                 batches: Some(ReleasedBatches { copied_in: 7, seq: 2 }),
             }),
             "f8f8f8f8f8 03 05 01 01 07 02",
@@ -298,7 +306,6 @@ fn pinned() -> Vec<(Packet<'static>, &'static str)> {
     all.extend(of_the_primary());
     all.extend(notices().map(|(it, hex)| (Packet::Notice(it), hex)));
     all.extend([slot_map()].map(|(it, hex)| (Packet::SlotMap(it), hex)));
-    all.extend(standings().map(|(it, hex)| (Packet::Standing(it), hex)));
     all.extend([single_server_packet()].map(|(it, hex)| (Packet::SingleServer(it), hex)));
     all.extend(recorder_messages().map(|(it, hex)| (Packet::Recorder(it), hex)));
     all.extend([health_report()].map(|(it, hex)| (Packet::HealthReport(it.into()), hex)));

@@ -1,0 +1,70 @@
+//! Records what peers have sent, and answers them with states.
+
+use super::{BatchLogs, Cluster};
+use crate::anti_entropy::PreparedAnswer;
+use crate::caller::Now;
+use crate::peers::PeerState;
+use crate::wire::PeerFrame;
+use crate::wire::batch::{AnswerKind, DbKey, Deltas, StatesHead};
+use crate::wire::message::{ControlMessage, SyncResponse};
+use headcount_base::NodeId;
+use headcount_crdt::Key;
+use headcount_store::Keyspace;
+
+impl BatchLogs {
+    /// Adds a peer's batch to the journal, if there is one.
+    pub(crate) fn record_received(&mut self, node: NodeId, batch: &PeerFrame) {
+        if let Some(journal) = &mut self.journal {
+            self.progress.copies.begin();
+            journal.received(node, batch);
+            self.report_buffers();
+            self.progress.copies.end();
+        }
+    }
+
+    /// Forgets the keys of the multi-key commands that all members have.
+    pub(crate) fn discard_confirmed_merges(&mut self, cluster: Cluster<'_>) {
+        let reports = cluster.reports(&self.versions);
+        self.recent_merges.discard_confirmed(|within| reports.all_hold(within));
+    }
+
+    /// Sends a peer the answer in one of its rounds, after all of this node's batches. If the
+    /// answer has states, the store has just been drained.
+    pub(crate) fn send_answer(
+        &mut self,
+        peer: &mut PeerState,
+        (round, answer): (u64, PreparedAnswer),
+        is_in_my_group: bool,
+    ) {
+        let (PreparedAnswer { reply, states, ending }, last) = (answer, self.last_batch());
+        let frame = |what| ControlMessage::Answer(SyncResponse { round, what }).to_frame();
+        reply.into_iter().for_each(|reply| peer.send_digests(last, frame(reply)));
+        if let Some(states) = states {
+            self.outbound.note_sent(last);
+            let sent = peer.sent_commands().filter(|_| states.splits_commands && is_in_my_group);
+            let needs = sent.map(|sent| self.outbound.atomic_writes().bound_after(*sent));
+            let frames = states.into_frames(round, self.versions.may(), needs.unwrap_or_default());
+            peer.send_states(last, frames);
+        }
+        ending.into_iter().for_each(|ending| peer.send_after(last, frame(ending)));
+    }
+
+    /// Merges and logs the writes that an earlier release has stored beside the keys.
+    pub(crate) fn merge_stored_writes(
+        &mut self,
+        keyspace: &Keyspace,
+        writes: Vec<(DbKey, Key)>,
+        now: Now,
+    ) {
+        for ((db, name), state) in writes.into_iter().filter(|it| keyspace.has_database(it.0.0)) {
+            keyspace.observe(state.max_stamp());
+            keyspace.merge_delta(db, &name, &state, now.wall_ms.get());
+            let mut states = Deltas::new(state.max_stamp());
+            states.push(db, &name, &state);
+            let head =
+                StatesHead { round: 0, of: AnswerKind::WHOLE, may: Default::default(), states: 1 };
+            let payload = states.finish(&head);
+            self.journal.iter_mut().for_each(|journal| journal.states(&payload));
+        }
+    }
+}

@@ -1,0 +1,149 @@
+//! Catching up: whether this node has enough of its group's data to serve clients, and what it
+//! still lacks.
+//!
+//! | file | decides |
+//! |---|---|
+//! | `opening` | when a node that has started begins to serve clients |
+//! | `staleness` | how old the oldest write is that this node may lack |
+//! | `empty_start` | whether this node's whole group has lost its data |
+//!
+//! The anti-entropy rounds that fetch the data run in `peers`, one state machine for each peer.
+
+mod empty_start;
+mod opening;
+mod staleness;
+#[cfg(test)]
+mod tests;
+
+pub(crate) use staleness::is_only_source;
+
+use crate::batch_logs::LogEffect;
+use crate::caller::Now;
+use crate::effects::Effects;
+use crate::facts::Facts;
+use crate::journal::{ReplicaState, Unfetched};
+use crate::peers::PeerEffect;
+use crate::service::{ALONE, Gate, LocalData, Readiness};
+use crate::versions::EndedBatchLogs;
+use crate::wire::message::{EmptyStart, Finding, TrailingField};
+use staleness::Staleness;
+use std::sync::Arc;
+
+/// How far this node has caught up with its group.
+pub struct CatchingUp {
+    /// Decides whether clients are served.
+    gate: Gate,
+    staleness: Staleness,
+    ended_logs: EndedBatchLogs,
+    /// When this node's group started without any data; `None` if the group may have earlier data.
+    empty_start: Option<EmptyStart>,
+}
+
+impl CatchingUp {
+    /// Creates the state of a node that starts without data, and serves no clients yet.
+    pub(crate) fn new(now: Now) -> CatchingUp {
+        CatchingUp {
+            gate: Gate::closed(now),
+            staleness: Staleness::default(),
+            ended_logs: EndedBatchLogs::default(),
+            empty_start: Some(EmptyStart { at_ms: now.wall_ms, finding: Finding::Pending }),
+        }
+    }
+
+    /// Continues with stored data, and serves clients. That data lacks recent writes at most, as
+    /// after a network partition.
+    pub(crate) fn restore(&mut self, state: &ReplicaState, now: Now) {
+        let TrailingField(old_since_ms) = state.unfetched.since_ms;
+        let downtime_ms = now.wall_ms.since(old_since_ms.unwrap_or(state.reserved.time()));
+        self.staleness = Staleness::restored(old_since_ms, downtime_ms);
+        self.empty_start = None;
+        self.gate.open(ALONE);
+    }
+
+    /// Takes over the gate from `before` the data was loaded, because commands read that one. The
+    /// gate stays closed until a node with this `data` has caught up.
+    pub(crate) fn succeed(&mut self, before: CatchingUp, data: LocalData, facts: Facts, now: Now) {
+        let is_alone = facts.view.others().next().is_none();
+        let is_new = is_alone && facts.versions().may().is_empty();
+        self.gate = before.gate;
+        self.gate.close(if is_new { LocalData::Lacking } else { data }, now);
+        self.gate.note_progress(now.mono_ms);
+        if is_alone && facts.settings().seeds.is_empty() {
+            self.gate.open("the data was loaded");
+        } else if facts.identity.is_asking() {
+            self.gate.hold();
+        }
+    }
+
+    /// A handle by which other threads learn whether clients are served.
+    pub(crate) fn readiness(&self) -> Arc<Readiness> {
+        self.gate.published()
+    }
+
+    pub(crate) fn is_serving(&self) -> bool {
+        self.gate.is_open()
+    }
+
+    /// Whether clients wait because data is missing, and not only for this node's epoch.
+    pub(crate) fn awaits_data(&self) -> bool {
+        self.gate.is_waiting()
+    }
+
+    /// Records that this node has never joined its cluster (see `service::readiness`).
+    pub fn mark_new(&mut self) {
+        self.gate.set_new(true, true);
+    }
+
+    /// Whether this node has yet to join its cluster for the first time.
+    pub fn is_new(&self) -> bool {
+        self.gate.is_new()
+    }
+
+    /// Records that something has answered a dial, or that a peer has connected.
+    pub fn note_contact(&mut self) {
+        self.gate.note_contact();
+    }
+
+    /// Restarts the wait for the peers, because this node has a reason to expect them.
+    pub(crate) fn wait_longer(&mut self, now: Now) {
+        self.gate.note_progress(now.mono_ms);
+    }
+
+    /// Refuses clients, because this node's data is about to be replaced or renewed. Nothing ends
+    /// that before [`CatchingUp::release`].
+    pub(crate) fn stop_serving(&mut self, now: Now) {
+        self.gate.close(LocalData::Lacking, now);
+        self.gate.note_progress(now.mono_ms);
+        self.gate.hold();
+    }
+
+    /// Serves clients from now on as soon as this node has caught up.
+    pub(crate) fn release(&mut self) {
+        self.gate.release();
+    }
+
+    /// Closes the gaps in ended batch logs once this node has everything that is left of them.
+    pub(crate) fn close_ended_gaps(&mut self, facts: Facts, now: Now) -> Effects {
+        let mut effects = Effects::default();
+        let (closed, has_new) = self.ended_logs.check(&facts.reports(), now);
+        if has_new {
+            effects.push(PeerEffect::CompareWithAll(Some(now)));
+        }
+        closed.into_iter().for_each(|(log, upto)| effects.push(LogEffect::CloseGap(log, upto)));
+        effects
+    }
+
+    /// What a restart has to know of the data that this node lacks.
+    pub(crate) fn unfetched(&self, facts: Facts) -> Unfetched {
+        let is_fetching =
+            facts.group_peers().any(|it| it.sync.has_gap() && it.sync.progress().is_some());
+        let uncompared = facts.peers.iter().filter(|(_, peer)| !peer.sync.is_acquainted());
+        Unfetched {
+            since_ms: TrailingField(self.staleness.old_since_ms),
+            is_partial: self.gate.data() == Some(LocalData::Partial)
+                || self.is_partial(facts)
+                || is_fetching,
+            nodes: uncompared.map(|(node, _)| *node).collect(),
+        }
+    }
+}

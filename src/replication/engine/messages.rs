@@ -1,0 +1,200 @@
+//! Hands each control message and each [`Packet`] to the part that it concerns.
+
+use super::ReplicationEngine;
+use crate::caller::{Affected, Now};
+use crate::effects::Effects;
+use crate::wire::message::{ControlMessage, SyncReply, VersionReport};
+use crate::wire::{MemberState, Packet, QuorumMessage, Service};
+use headcount_base::NodeId;
+use headcount_store::Keyspace;
+
+impl ReplicationEngine {
+    pub(super) fn receive_message(
+        &mut self,
+        keyspace: &Keyspace,
+        node: NodeId,
+        message: ControlMessage,
+        now: Now,
+    ) -> Affected {
+        if !matches!(message, ControlMessage::Ack(_) | ControlMessage::Gossip(_)) {
+            self.ticks.wake_soon();
+        }
+        let Some(peer) = self.peers.get_mut(&node) else { return Affected::Sender };
+        match message {
+            ControlMessage::Ack(ack) => {
+                let versions = &self.logs.versions;
+                if let Some(log) = peer.replica() {
+                    let arrived = [versions.delivered(log), versions.held(log)];
+                    peer.freshness.note(&ack, ack.written, arrived, now);
+                }
+                if peer.acknowledged(&ack, self.membership.identity().replica().epoch, now) {
+                    self.logs.publish_confirmed_by(self.membership.cluster(&self.peers), node);
+                }
+                return Affected::Sender;
+            }
+            ControlMessage::VersionReport(report) => {
+                self.receive_report(node, *report, now);
+                return Affected::Sender;
+            }
+            // The handshake is the same in all releases. Only from 0.5.0 on does a notice that this
+            // node can read precede the view.
+            ControlMessage::View(_) if !peer.has_sent_notice() => {
+                self.peers.refuse_as_too_old(node)
+            }
+            ControlMessage::View(entries) => {
+                self.garbage.note_visit(node, facts!(self), now);
+                let effects = self.membership.admit(&entries, now);
+                self.carry_out(effects);
+            }
+            ControlMessage::Gossip(bytes) => {
+                return self.receive_packet(keyspace, node, Packet::read(&bytes), now);
+            }
+            ControlMessage::Ask(ask) => self.answer(keyspace, node, &ask, now),
+            ControlMessage::Answer(answer) => {
+                match &answer.what {
+                    SyncReply::Commands { upto } => {
+                        self.receive_commands(keyspace, node, upto, now)
+                    }
+                    _ => peer.answered(answer, keyspace, now),
+                }
+                self.review_round(node, now);
+            }
+            ControlMessage::Leaving => {
+                tracing::info!("Node {node:08x} has left the cluster");
+                let effects = self.membership.remove(node, MemberState::Left);
+                self.carry_out(effects);
+            }
+        }
+        Affected::AllPeers
+    }
+
+    fn receive_report(&mut self, node: NodeId, mut report: VersionReport, now: Now) {
+        let Some(peer) = self.peers.get_mut(&node) else { return };
+        let (is_first, versions) = (!peer.has_reported_on_connection(), &self.logs.versions);
+        peer.complete(&mut report, versions.holds());
+        self.membership.learn_electorate(&report);
+        self.garbage.note_report(node, &report, facts!(self));
+        let Some(peer) = self.peers.get_mut(&node) else { return };
+        if !versions.has_all_from(node, &report.holds) {
+            let own = report.holds.iter().filter(|(batch_log, _)| batch_log.node_id() == node);
+            own.for_each(|(batch_log, seq)| peer.sync.note_gap(*batch_log, *seq));
+        }
+        // The report also follows the batches that are not durable yet.
+        if let Some((batch_log, last)) =
+            peer.replica().and_then(|it| Some((it, report.may.get(&it)?)))
+            && versions.delivered(batch_log).max(versions.held(batch_log)) < *last
+        {
+            peer.sync.note_gap(batch_log, *last);
+        }
+        let (view, collected) = (self.membership.view(), report.collected.clone());
+        let own = (self.membership.identity().replica(), versions.holds());
+        // After its first report under this view, the member collects only with this node's
+        // consent. But this node has no record of what was collected in slots that its group gets.
+        if peer.reported(report, view.hash(), own, now) || view.may_give_slots(node) {
+            self.garbage.record().learn(&collected);
+        }
+        if is_first {
+            self.carry_out(self.membership.hang_up_if_old(node, &self.peers, &self.logs));
+        }
+        self.membership.review_agreement(&self.peers, &self.logs);
+        self.logs.publish_confirmed_by(self.membership.cluster(&self.peers), node);
+    }
+
+    fn receive_packet(
+        &mut self,
+        keyspace: &Keyspace,
+        node: NodeId,
+        packet: Packet<'_>,
+        now: Now,
+    ) -> Affected {
+        let Some(peer) = self.peers.get_mut(&node) else { return Affected::Sender };
+        let is_in_my_group = self.membership.view().is_in_my_group(node);
+        let (mut affected, mut effects) = (Affected::Sender, Effects::default());
+        match packet {
+            Packet::Notice(notice) => {
+                if peer.service() == Service::Loading {
+                    self.garbage.plan_second_round();
+                    let has_loaded = matches!(notice.service, Service::Since(_));
+                    if has_loaded && is_in_my_group && !self.catching_up.is_serving() {
+                        peer.note_loaded(now);
+                    }
+                }
+                self.leadership.note_notice(node, &notice, facts!(self), now);
+                self.peers.noticed(node, notice);
+            }
+            Packet::Quorum(message) => {
+                return self.receive_for_primary(keyspace, node, message, now);
+            }
+            Packet::Appointment(()) => {
+                self.leadership.note_appointment(self.membership.settings().node, now);
+            }
+            Packet::Unheard(()) => {
+                peer.note_unheard(self.ticks.woke_ms(), now);
+                self.ticks.wake_soon();
+            }
+            Packet::Marks(marks) => self.peers.note_marks(node, marks, &self.logs.versions),
+            Packet::SlotMap(slot_map) => {
+                self.learn_slot_map(keyspace, &slot_map);
+                affected = Affected::AllPeers;
+            }
+            Packet::AckRequest(()) => {
+                if let Some(replica) = peer.replica() {
+                    peer.owed.note_requested(self.logs.versions.delivered(replica));
+                }
+                // Another group needs more than an acknowledgement only for a step of a move.
+                match is_in_my_group || self.moves.is_in_step() {
+                    true => peer.report_soon(),
+                    false => peer.heartbeat_soon(),
+                }
+                self.ticks.wake_now(now);
+            }
+            Packet::DiskRequest(()) => {
+                match self.leadership.awaits_confirmation_to_leave(node, facts!(self)) {
+                    true => self.logs.persist_all(),
+                    false => self.logs.sync(),
+                }
+                affected = Affected::AllPeers;
+            }
+            Packet::Synced(message) => {
+                self.synced.receive(node, message, facts!(self));
+                self.ticks.wake_now(now);
+            }
+            // The owner of the sockets handles these packets itself (`Packet::single_server_in`).
+            Packet::SingleServer(_) => {}
+            Packet::Recorder(message) => {
+                self.receive_for_recorder(keyspace, node, message, now);
+                affected = Affected::AllPeers;
+            }
+            Packet::OldNames(message) => effects = self.garbage.receive_old_names(node, message),
+            Packet::HealthReport(report) => peer.set_health_report(*report, now),
+            Packet::Claims(fingerprints) => {
+                keyspace.claims.compare(fingerprints, now.wall_ms.get())
+            }
+            Packet::Detector(bytes) => {
+                (effects, affected) =
+                    (self.membership.receive_for_detector(bytes, now), Affected::AllPeers);
+                self.ticks.wake_by(self.membership.deadline_ms());
+            }
+        }
+        self.carry_out(effects);
+        affected
+    }
+
+    fn receive_for_primary(
+        &mut self,
+        keyspace: &Keyspace,
+        node: NodeId,
+        message: QuorumMessage,
+        now: Now,
+    ) -> Affected {
+        let is_confirmation = matches!(message, QuorumMessage::Confirm { .. });
+        let effects = self.leadership.receive(keyspace, (node, message), facts!(self), now);
+        self.carry_out(effects);
+        let has_probed = is_confirmation && !self.probe(keyspace, now).is_empty();
+        if self.leadership.is_busy() {
+            self.ticks.wake_soon();
+        }
+        let awaits_disk = self.leadership.awaits_disk(self.logs.stored_drain());
+        if has_probed || awaits_disk { Affected::AllPeers } else { Affected::Sender }
+    }
+}

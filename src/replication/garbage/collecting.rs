@@ -1,0 +1,158 @@
+//! Lists the tombstones of each GC epoch, and drops them once the members have confirmed them.
+
+use super::Garbage;
+use crate::absence::SideReports;
+use crate::anti_entropy::SecondRound;
+use crate::batch_logs::LogEffect;
+use crate::caller::Now;
+use crate::effects::Effects;
+use crate::facts::Facts;
+use crate::peers::{PeerEffect, PeerState};
+use crate::tombstones::ListedGcEpoch;
+use crate::wire::{Service, VersionVector};
+use headcount_base::NodeId;
+use headcount_store::Keyspace;
+
+/// The longest pause of FLUSHDB or FLUSHALL for a peer that has not merged the earlier steps.
+const FLUSH_PAUSE_MS: u64 = 1_000;
+/// The number of steps by which FLUSHDB or FLUSHALL may be ahead of a peer.
+const FLUSH_STEPS_AHEAD: usize = 2;
+
+impl Garbage {
+    /// Takes a step of FLUSHDB or FLUSHALL, unless other writes would queue up after it.
+    pub(crate) fn continue_flush(&mut self, keyspace: &Keyspace, facts: Facts, now: Now) {
+        if !keyspace.is_flushing() || facts.logs.is_under_back_pressure() {
+            return;
+        }
+        let (budget, batch_log) =
+            (facts.settings().page.budget().members, facts.logs.outbound.batch_log());
+        let lags = |(node, peer): (&NodeId, &PeerState)| {
+            peer.is_up()
+                && batch_log.unconfirmed(facts.lacks_none_upto(*node, peer)).deltas
+                    > (FLUSH_STEPS_AHEAD * budget) as u64
+        };
+        if now.mono_ms >= self.flushed_ms + FLUSH_PAUSE_MS || !facts.peers.iter().any(lags) {
+            self.flushed_ms = now.mono_ms;
+            keyspace.flusher().flush_some(budget, now.wall_ms.get());
+            facts.logs.progress.note_awaited();
+        }
+    }
+
+    /// Begins to close the current GC epoch, unless the last one is still being closed.
+    pub(crate) fn begin_closing(&mut self, keyspace: &Keyspace, facts: Facts, now: Now) -> Effects {
+        let mut effects = Effects::default();
+        if self.collector.follow_clock(keyspace, now) > facts.settings().clock_slack_ms() {
+            // The clock was set back. Limits leave no tombstones, so only peers still have the
+            // limits that have ended here too early.
+            effects.push(PeerEffect::CompareWithAll(None));
+        }
+        self.collector.begin_closing();
+        effects
+    }
+
+    /// The number of keys and members to list in this tick; `None` if no GC epoch is being closed.
+    pub(crate) fn listing_step(&self, facts: Facts) -> Option<usize> {
+        let is_due = self.collector.is_closing() && !facts.logs.is_under_back_pressure();
+        is_due.then(|| self.step(facts))
+    }
+
+    /// The number of keys and members in a step. A node without peers keeps nobody waiting.
+    fn step(&self, facts: Facts) -> usize {
+        match facts.settings().is_alone() {
+            true => usize::MAX,
+            false => facts.settings().page.budget().members * self.collector.urgency(),
+        }
+    }
+
+    /// Lists up to `budget` tombstones of the GC epoch that is being closed. Returns the list once
+    /// it is complete. The caller then drains the store, and calls [`Garbage::close`].
+    pub(crate) fn list_some(
+        &mut self,
+        keyspace: &Keyspace,
+        budget: usize,
+        facts: Facts,
+        now: Now,
+    ) -> Option<ListedGcEpoch> {
+        self.collector.list_some(keyspace, facts.versions().holds(), budget, now)
+    }
+
+    /// Whether closing a GC epoch takes a new batch, even an empty one. A report that covers that
+    /// batch shows that its sender was still on this node's side after the GC epoch. An earlier
+    /// report may precede a contact with an absent member, which has brought the garbage here.
+    pub(crate) fn needs_batch_for(&self, listed: &ListedGcEpoch) -> bool {
+        self.absence.side.is_some() && listed.has_keys()
+    }
+
+    /// Closes a GC epoch. The drain before has put all its tombstones into the batch log, so the
+    /// upper bound that is kept with the GC epoch covers them.
+    pub(crate) fn close(&mut self, keyspace: &Keyspace, listed: ListedGcEpoch, facts: Facts) {
+        self.collector.close(keyspace, listed, (facts.versions().holds(), facts.versions().may()));
+    }
+
+    /// Drops some of the garbage that all members have confirmed, or all on this node's side.
+    /// Returns `None` if nothing may be collected in this tick.
+    pub(crate) fn collect(
+        &mut self,
+        keyspace: &Keyspace,
+        facts: Facts,
+        now: Now,
+    ) -> Option<Effects> {
+        if !facts.ticks.is_housekeeping() && !self.collector.is_collecting() {
+            return None;
+        }
+        let (mut effects, has_fence) = (Effects::default(), self.absence.has_fence());
+        if !(has_fence || facts.moves.allows_collection(&facts.for_moves())) {
+            self.collector.pause();
+            return None;
+        }
+        if has_fence || facts.view.others().next().is_none() && self.collector.has_garbage() {
+            // By R4, nodes that join later must not get batches with data that is about to be
+            // collected.
+            effects.push(LogEffect::WithholdBatches);
+        }
+        let (budget, all) = (self.step(facts), facts.reports());
+        let is_stored = |may: &VersionVector, swept_ms| {
+            facts.logs.journal.as_ref().is_none_or(|it| it.is_durably_stable(may, swept_ms))
+        };
+        let steps = match self.absence.side.as_ref().filter(|_| has_fence) {
+            Some(side) => {
+                self.collector.advance(keyspace, &SideReports { all, side }, is_stored, budget, now)
+            }
+            None => self.collector.advance(keyspace, &all, is_stored, budget, now),
+        };
+        steps.into_iter().for_each(|step| effects.push(LogEffect::Collected(step, now.wall_ms)));
+        Some(effects)
+    }
+
+    /// Takes back what this node has announced as causally stable, because slots have moved.
+    pub(crate) fn withdraw_stable(&mut self) -> Effects {
+        self.collector.withdraw_stable();
+        Effects(vec![LogEffect::WithdrawStable.into()])
+    }
+
+    /// Keeps all tombstones while a snapshot is written. They have to cancel logged writes at a
+    /// restart.
+    pub(crate) fn set_snapshot_running(&mut self, is_running: bool) {
+        self.collector.hold_drops(is_running);
+    }
+
+    /// Plans another round with the group for when today's garbage is gone. That garbage may hide
+    /// live data from the rounds until then.
+    pub(crate) fn plan_second_round(&mut self) {
+        self.second_round = SecondRound::AfterFirstRounds;
+    }
+
+    /// Requests the round of [`Garbage::plan_second_round`] once it is due.
+    pub(crate) fn review_second_round(&mut self, facts: Facts, now: Now) -> Effects {
+        let mut effects = Effects::default();
+        // A node that is loading makes the second round due again when it has finished.
+        let is_loading = |it: &PeerState| it.is_up() && it.service() == Service::Loading;
+        if !facts.has_rounds()
+            && !facts.peers.values().any(is_loading)
+            && self.second_round.take_due(&mut self.collector, &facts.reports(), now)
+        {
+            effects.push(PeerEffect::CompareWithGroup);
+        }
+        effects
+    }
+}

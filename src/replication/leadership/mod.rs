@@ -1,0 +1,211 @@
+//! Leadership: which node is the primary of this node's group, and when this node may act as one.
+//!
+//! Each node *chooses* the best node that is alive. A node that chooses itself announces a
+//! *tenure*. Each node that has chosen it stops acting as the primary, and sends a *vote* that
+//! names its data. The tenure begins once its node has the data of its voters. Without
+//! `primary-quorum` these are the connected nodes. With it they are a majority, which also has to
+//! confirm each reply.
+//!
+//! | file | decides |
+//! |---|---|
+//! | `choice` | which node this one follows, and what it tells its peers of itself |
+//! | `tenure` | when this node's tenure begins and ends |
+//! | `votes` | for which tenure this node votes, and which probes it confirms |
+//! | `majority` | whose majority a primary needs under `primary-quorum` |
+//! | `probes` | which commands that majority has confirmed |
+//! | `releases` | when slots pass to another group under `primary-quorum` |
+//! | `leaving` | when this node may leave the cluster |
+//! | `pops` | which popped elements go back after a missed reply |
+
+mod choice;
+mod leaving;
+mod majority;
+mod pops;
+mod probes;
+mod releases;
+mod tenure;
+#[cfg(test)]
+mod tests;
+mod votes;
+
+pub use leaving::{LeaveRefusal, LeaveWait};
+pub(crate) use probes::stamp_clock_ms;
+
+use crate::caller::Now;
+use crate::effects::Effects;
+use crate::facts::Facts;
+use crate::peers::{PeerEffect, PeerState};
+use crate::quorum::Quorum;
+use crate::roster::{Election, NoSuccessor, Roster};
+use crate::service::{PrimaryRole, ServiceNotices};
+use crate::settings::PrimarySettings;
+use crate::ticks::LongStall;
+use crate::wire::{Service, VersionVector, VoterRecord};
+use choice::Review;
+use headcount_base::{MonoMs, NodeId};
+use headcount_config::Prefixes;
+use std::sync::Arc;
+
+/// This node's role in its group, and how far a change of the primary has come.
+#[derive(Default)]
+pub struct Leadership {
+    /// What this node announces about its service. The next tick sends a change to the peers.
+    pub notices: ServiceNotices,
+    settings: PrimarySettings,
+    role: Arc<PrimaryRole>,
+    roster: Roster,
+    review: Review,
+    election: Election,
+    quorum: Quorum,
+    /// Set by CLUSTER LEAVE: the batches that this node held then, which a peer has to confirm.
+    leaving: Option<VersionVector>,
+}
+
+/// What commands and the peer thread ask and decide. The next tick acts on each decision.
+impl Leadership {
+    /// Returns a handle by which commands learn which node is the primary of this node's group.
+    pub fn primary_role(&self) -> &Arc<PrimaryRole> {
+        &self.role
+    }
+
+    /// Whether any commands have to run on the primary.
+    pub fn wants_primary(&self) -> bool {
+        self.settings.is_wanted
+    }
+
+    /// Whether a primary may be waiting for this node to confirm its probes.
+    pub fn has_vote(&self) -> bool {
+        self.quorum.follower.as_ref().is_some_and(|it| it.is_for_majority)
+    }
+
+    /// Which members are alive, and which are the primaries.
+    pub fn roster(&self) -> &Roster {
+        &self.roster
+    }
+
+    /// Whether this node serves clients, as it tells its peers.
+    pub fn own_service(&self) -> Service {
+        self.notices.latest().service
+    }
+
+    /// Applies the directives that concern the primary.
+    pub fn configure(&mut self, settings: PrimarySettings) {
+        if settings.priority != self.settings.priority {
+            self.election.end_appointment();
+        }
+        (self.settings, self.review.is_due) = (settings, true);
+    }
+
+    /// Says whether this node refuses writes because of its disk.
+    pub fn set_disk_failing(&mut self, is_failing: bool) {
+        self.review.is_due |= self.review.is_disk_failing != is_failing;
+        self.review.is_disk_failing = is_failing;
+    }
+
+    /// Asks the primary of a group to hand over to the node `to`, or to the best other one.
+    ///
+    /// # Errors
+    /// No such node can take the role.
+    pub fn fail_over(
+        &mut self,
+        group: &str,
+        to: Option<NodeId>,
+        now: Now,
+    ) -> Result<(), NoSuccessor> {
+        self.review.appointees.insert(self.roster.successor(group, to)?);
+        self.review_soon(now);
+        Ok(())
+    }
+
+    /// Makes the connected nodes of this group its only voters, and this node their primary.
+    pub fn take_over(&mut self, now: Now) {
+        self.review.takes_over = true;
+        self.review_soon(now);
+    }
+
+    /// Tells the primary that this node is about to end. The node should stay as long as it
+    /// [`has_vote`](Leadership::has_vote), so that no reply is left in doubt (Q8).
+    pub fn stop_voting(&mut self, now: Now) {
+        if !std::mem::replace(&mut self.quorum.is_stopping, true) {
+            self.review_soon(now);
+        }
+    }
+}
+
+/// What the engine asks and reports.
+impl Leadership {
+    /// Takes over from `before` the data was loaded all that callers have set or hold.
+    pub(crate) fn succeed(&mut self, before: Leadership) {
+        (self.notices, self.role) = (before.notices.unconnected(), before.role);
+        self.configure(before.settings);
+    }
+
+    /// The voters of `primary-quorum`, which the journal has to store.
+    pub(crate) fn voters(&self) -> &VoterRecord {
+        &self.quorum.voters
+    }
+
+    pub(crate) fn needs_quorum(&self) -> bool {
+        self.settings.is_wanted && self.settings.needs_quorum
+    }
+
+    /// Whether this node has to refuse a peer, because they cannot hand the keys of
+    /// `primary-prefix` over to each other. A node of 0.5.0 asks for votes only under a quorum.
+    pub(crate) fn refuses(&self, peer: &PeerState) -> bool {
+        peer.has_oldest_version()
+            && !self.settings.needs_quorum
+            && !self.settings.prefixes.is_empty()
+    }
+
+    /// The keys whose changes a majority has to confirm.
+    pub(crate) fn quorum_prefixes(&self) -> Option<&Prefixes> {
+        self.needs_quorum().then_some(&self.settings.prefixes)
+    }
+
+    /// Whether a confirmation waits until this node's drains beyond `stored` are on disk.
+    pub(crate) fn awaits_disk(&self, stored: u64) -> bool {
+        self.quorum.stored_by > stored
+    }
+
+    /// Records that a tick begins, perhaps after a `stall` in which peers have replaced this node.
+    pub(crate) fn begin_tick(&mut self, stall: Option<LongStall>) {
+        if stall.is_some() {
+            // The nodes that have voted so far may have followed another node since.
+            self.quorum.tenure.take_if(|it| it.awaits_connected_voters());
+        }
+        self.review.was_frozen |= stall == Some(LongStall::Frozen);
+        self.quorum.probe_ms = None;
+    }
+
+    /// Records that a script keeps this tick from the keys, so that no role can change.
+    pub(crate) fn note_script(&mut self, now: Now) {
+        self.review.script_ms = now.mono_ms;
+    }
+
+    /// Ends a tick: extends the lease of a tenure without a quorum, and sends this node's notice if
+    /// that has changed. Unlike a change of the role, both are safe beside a script.
+    pub(crate) fn end_tick(&mut self, facts: Facts, now: Now) -> Effects {
+        let is_unprobed = self.quorum.tenure.as_ref().is_some_and(|it| !it.needs_majority());
+        if is_unprobed && self.role.serves(now.mono_ms) {
+            self.role.set_lease(now.mono_ms + facts.settings().lease_ms());
+        }
+        self.review.urgent_ms = None;
+        self.send_notice(now)
+    }
+
+    fn send_notice(&mut self, now: Now) -> Effects {
+        let frame = self.notices.take_changed(now);
+        Effects(Vec::from_iter(frame.map(|frame| PeerEffect::SendToAll(frame).into())))
+    }
+
+    /// When this part has to be advanced next (monotonic ms), as seen at the end of a tick.
+    pub(crate) fn deadline_ms(&self) -> MonoMs {
+        if self.quorum.is_busy() { MonoMs::ZERO } else { self.review.deadline_ms() }
+    }
+
+    /// When a tick is due even if the last one has just run, because clients wait.
+    pub(crate) fn urgent_ms(&self) -> MonoMs {
+        let times = [self.quorum.probe_ms, self.review.urgent_ms];
+        times.into_iter().flatten().fold(MonoMs::NEVER, MonoMs::min)
+    }
+}

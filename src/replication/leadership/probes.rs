@@ -1,0 +1,215 @@
+//! The work of a primary under `primary-quorum`: it fetches from a majority, sends probes, and lets
+//! commands run and reply as far as the probes are confirmed (Q2 to Q4).
+
+use super::Leadership;
+use crate::caller::Now;
+use crate::effects::{Effect, Effects};
+use crate::facts::Facts;
+use crate::merging::MergedFrame;
+use crate::peers::PeerEffect;
+use crate::quorum::{ProbeFacts, Quorum, Tenure};
+use crate::roster::RosterEntry;
+use crate::wire::{Condition, Packet, QuorumMessage, VersionVector};
+use headcount_base::{NodeId, Stamp, UnixMs, is_planted};
+use headcount_store::{Keyspace, ServedTenure};
+
+/// The time of new stamps stays this far below the confirmed ceiling. If the clock gets further,
+/// only the counter within a stamp rises, and this margin leaves room for that.
+const CEILING_MARGIN_MS: u64 = 100;
+/// How far another node's ceiling may advance this node's stamps.
+const CEILING_AHEAD_MS_MAX: u64 = 10_000;
+
+impl Leadership {
+    /// Establishes this node's tenure if the node has fetched from a majority (Q2). If the flag
+    /// says so, the caller has to review the roster: the node's claim must precede its first probe.
+    pub(crate) fn establish(
+        &mut self,
+        keyspace: &Keyspace,
+        facts: Facts,
+        now: Now,
+    ) -> (bool, Effects) {
+        let mut effects = Effects::default();
+        let (lacks_writes, roster) = (self.quorum.voters.lacks_writes, &self.roster);
+        // A vote may have named other voters since the last review.
+        let is_ready = |it: &&mut Tenure| !it.is_established() && !self.review.is_due;
+        let Some(tenure) = self.quorum.majority_tenure_mut().filter(is_ready) else {
+            return (false, effects);
+        };
+        let has_fetched = |node, data: &mut _| {
+            is_planted!(PrimaryFetchesNothing) || facts.has_fetched((node, data), &mut effects, now)
+        };
+        let fails = |it: &&RosterEntry| it.condition() == Some(Condition::DiskFails);
+        let has_disk = |node| !roster.entries.iter().filter(fails).any(|it| it.node == node);
+        let established =
+            tenure.establish(has_fetched, has_disk, facts.versions().may(), lacks_writes);
+        let Some(of_voters_ms) = established else { return (false, effects) };
+        if !is_planted!(StampsNotFenced) {
+            let own_ms = self.quorum.earlier_ceiling_ms(stamp_clock_ms(keyspace, now), now.mono_ms);
+            keyspace.observe(stamp_above(of_voters_ms.max(own_ms), keyspace, now));
+        }
+        let first_stamp = keyspace.stamp(now.wall_ms.get());
+        self.quorum.tenure.iter_mut().for_each(|tenure| tenure.first_stamp = first_stamp);
+        effects.push(Effect::ForeignWritesShown);
+        (true, effects)
+    }
+
+    /// Publishes what is confirmed. If a probe is due, returns the number of clients that wait for
+    /// it. The caller then drains the store, and calls [`Leadership::send_probes`].
+    pub(crate) fn take_due_probe(
+        &mut self,
+        keyspace: &Keyspace,
+        facts: Facts,
+        now: Now,
+    ) -> Option<u64> {
+        self.count_confirmations(keyspace, facts, now);
+        let confirmations = &self.role.confirmations;
+        let waiting = confirmations.waiting();
+        let Some(tenure) = self.quorum.majority_tenure().filter(|it| it.is_established()) else {
+            if waiting > 0 {
+                // No command is in doubt. A ticket may just be later than the end of its tenure.
+                confirmations.take_requests();
+                confirmations.confirm(facts.logs.progress.ticket());
+            }
+            return None;
+        };
+        let is_due = tenure.is_probe_due(waiting, facts.settings().tick_ms, now.mono_ms)
+            && !facts.logs.is_under_back_pressure();
+        self.quorum.probe_ms = tenure.waits_for_clients_until_ms(now.mono_ms);
+        is_due.then(|| {
+            confirmations.wake_at_count(u64::MAX);
+            confirmations.take_requests()
+        })
+    }
+
+    /// Asks the followers to confirm the drain that has just ended, for which `clients` wait.
+    pub(crate) fn send_probes(
+        &mut self,
+        keyspace: &Keyspace,
+        clients: u64,
+        facts: Facts,
+        now: Now,
+    ) -> Effects {
+        let mut effects = Effects::default();
+        keyspace.extend_stamp_limit(now.wall_ms.get(), || now.mono_ms.get());
+        let Quorum { tenure: Some(tenure), voters, has_copied_key, .. } = &mut self.quorum else {
+            return effects;
+        };
+        if facts.moves.one_way().is_some_and(|it| it.has_fetched())
+            && facts.view.slot_map().is_moving_to(&facts.settings().group)
+            && std::mem::take(has_copied_key)
+        {
+            tenure.note_merged(facts.versions().may(), facts.settings().syncs_before_sending);
+            effects.push(Effect::ForeignWritesShown);
+        }
+        let state = ProbeFacts {
+            drain: facts.logs.progress.begun(),
+            seq: facts.logs.last_batch(),
+            clients,
+            clock_ms: stamp_clock_ms(keyspace, now),
+            stamp_ms: keyspace.last_stamp().time(),
+            voters,
+            now_ms: now.mono_ms,
+        };
+        for (node, probe) in tenure.probe(&state, |node| facts.peers.get(&node)?.outgoing_id()) {
+            let frame = Packet::Quorum(QuorumMessage::Probe(Box::new(probe))).to_frame();
+            effects.push(PeerEffect::SendAfterBatches(node, frame));
+        }
+        self.quorum.stored_by = tenure.stored_by();
+        effects.push(Effect::WakeSoon);
+        self.count_confirmations(keyspace, facts, now);
+        let tenure = self.quorum.tenure.as_ref();
+        self.quorum.probe_ms = tenure.and_then(|it| it.waits_for_clients_until_ms(now.mono_ms));
+        effects
+    }
+
+    /// The peers that were sent the last probe.
+    pub(crate) fn last_probed(&self) -> impl Iterator<Item = NodeId> {
+        self.quorum.tenure.iter().flat_map(Tenure::last_probed)
+    }
+
+    fn count_confirmations(&mut self, keyspace: &Keyspace, facts: Facts, now: Now) {
+        let Quorum { tenure, voters, .. } = &mut self.quorum;
+        let Some(tenure) = tenure.as_mut().filter(|it| it.needs_majority()) else { return };
+        let (confirmations, was_confirmed) = (&self.role.confirmations, tenure.confirmed() > 0);
+        let is_step_done =
+            tenure.count(facts.logs.stored_drain(), confirmations.waiting(), now.mono_ms);
+        if !was_confirmed && tenure.confirmed() > 0 {
+            tracing::info!("This node is the primary of its group");
+            voters.lacks_writes = false;
+        }
+        confirmations.confirm(tenure.confirmed());
+        let (clients, is_over) = (
+            tenure.clients_for_probe(facts.settings().tick_ms, now.mono_ms),
+            tenure.is_handed_over(),
+        );
+        confirmations.wake_at_count(if is_over { 1 } else { clients });
+        let (end_ms, cap_ms) =
+            (tenure.lease_end_ms(), tenure.ceiling_ms().saturating_sub(CEILING_MARGIN_MS));
+        if now.mono_ms < end_ms && keyspace.last_stamp().time() <= cap_ms {
+            keyspace.cap_stamps(cap_ms.get());
+            let (first_stamp, is_in_doubt) = (tenure.first_stamp, !tenure.has_fetched_all);
+            let served = ServedTenure { first_stamp, is_in_doubt };
+            keyspace.quorum_keys.serve(&self.settings.prefixes, served);
+            self.role.set_lease(end_ms);
+        } else {
+            self.stop_commands(keyspace);
+        }
+        if is_over {
+            confirmations.confirm(facts.logs.progress.ticket());
+            self.quorum.tenure = None;
+        }
+        if is_over || is_step_done {
+            self.review_soon(now);
+        }
+    }
+
+    /// Advances this node's stamps past one of another node. If that would take them beyond the
+    /// confirmed ceiling, commands stop until a higher ceiling is confirmed (Q4).
+    #[inline]
+    pub(crate) fn observe(&mut self, keyspace: &Keyspace, stamp: Stamp) -> Effects {
+        let mut effects = Effects::default();
+        if let Some(tenure) = self.quorum.majority_tenure_mut()
+            && stamp.time() + CEILING_MARGIN_MS > tenure.ceiling_ms()
+            && self.role.is_held()
+        {
+            tenure.probe_now();
+            self.stop_commands(keyspace);
+            effects.push(Effect::WakeSoon);
+        }
+        keyspace.observe(stamp);
+        effects
+    }
+
+    /// Has the next probe name a frame that has changed keys of the quorum, because replies may
+    /// show those writes (Q3). `may` returns the upper bound of the frame's states.
+    #[inline]
+    pub(crate) fn note_merged(
+        &mut self,
+        merged: &MergedFrame,
+        may: impl FnOnce() -> VersionVector,
+        facts: Facts,
+    ) -> Effects {
+        let mut effects = Effects::default();
+        self.quorum.has_copied_key |= merged.has_copied_quorum_key;
+        if merged.has_changed_quorum_key
+            && let Some(tenure) = self.quorum.majority_tenure_mut()
+            && !is_planted!(ForeignWritesUnconfirmed)
+        {
+            tenure.note_merged(&may(), facts.settings().syncs_before_sending);
+            effects.push(Effect::ForeignWritesShown);
+        }
+        effects
+    }
+}
+
+/// Returns the first stamp above another node's ceiling. One wrong clock must not take all stamps
+/// into the future, so a ceiling that is too far ahead counts as a lower one.
+pub(super) fn stamp_above(ceiling_ms: UnixMs, keyspace: &Keyspace, now: Now) -> Stamp {
+    let here_ms = stamp_clock_ms(keyspace, now).max(keyspace.last_stamp().time());
+    Stamp::at(ceiling_ms.min(here_ms + CEILING_AHEAD_MS_MAX) + 1)
+}
+
+/// The time that new stamps follow: the wall clock, up to the limit that is set for them.
+pub(crate) fn stamp_clock_ms(keyspace: &Keyspace, now: Now) -> UnixMs {
+    UnixMs::new(keyspace.stamp_ms(now.wall_ms.get()))
+}

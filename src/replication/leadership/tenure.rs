@@ -1,0 +1,151 @@
+//! Begins and ends this node's tenure, and collects its votes.
+
+use super::Leadership;
+use crate::caller::Now;
+use crate::effects::Effects;
+use crate::facts::Facts;
+use crate::peers::PeerState;
+use crate::quorum::{ConnectedVoters, PossibleVoter, Quorum, Tenure, VoteState};
+use crate::roster::RosterEntry;
+use crate::wire::Vote;
+use headcount_base::{MonoMs, NodeId};
+use headcount_store::Keyspace;
+use rand::RngExt;
+use rand::rngs::SmallRng;
+
+impl Leadership {
+    /// Begins, keeps or ends this node's tenure. `peers` are the other members of its group.
+    pub(super) fn review_tenure(
+        &mut self,
+        keyspace: &Keyspace,
+        (is_chosen, peers): (bool, &[&RosterEntry]),
+        (facts, rng): (Facts, &mut SmallRng),
+        now: Now,
+    ) -> Effects {
+        let mut effects = Effects::default();
+        let is_wanted = is_chosen && self.settings.is_wanted;
+        let has_rival = std::mem::take(&mut self.review.has_rival);
+        let is_retry = self.is_tenure_overdue(peers, facts, now);
+        if self.quorum.majority_tenure().is_some() {
+            let is_kept = is_wanted && self.needs_quorum();
+            effects = self.review_majority(keyspace, (is_kept, peers), facts, now);
+        } else if let Some(tenure) = &self.quorum.tenure {
+            // New votes bring the writes of a node that has served meanwhile, or may have.
+            let is_in_doubt =
+                tenure.is_established() && (has_rival || !self.role.serves(now.mono_ms));
+            if !is_wanted || self.needs_quorum() || is_in_doubt {
+                self.abandon_tenure(keyspace, facts);
+            }
+        }
+        if is_wanted && self.quorum.tenure.is_none() && !self.refuses_any(facts) {
+            self.quorum.withdraw_vote();
+            self.stop_commands(keyspace);
+            let (me, heartbeat_ms) = (facts.settings().node, facts.settings().heartbeat_ms());
+            let mut tenure = Tenure::new(rng.random(), me, heartbeat_ms, now.mono_ms);
+            match self.needs_quorum() {
+                true => (tenure.majorities, tenure.is_retry) = (self.majorities(facts), is_retry),
+                false => tenure.connected_voters = Some(ConnectedVoters::new(now.mono_ms)),
+            }
+            self.quorum.tenure = Some(tenure);
+        }
+        self.count_connected_voters(facts, &mut effects, now);
+        effects
+    }
+
+    /// Lets this node serve once the connected nodes have voted for its tenure without a quorum,
+    /// and it has their data.
+    fn count_connected_voters(&mut self, facts: Facts, effects: &mut Effects, now: Now) {
+        let Some(tenure) = self.quorum.tenure.as_mut().filter(|it| it.awaits_connected_voters())
+        else {
+            return;
+        };
+        let settings = facts.settings();
+        let describe = |(node, peer): (NodeId, &PeerState)| {
+            // A node that is not connected, or announces a tenure, may have taken its vote back.
+            let is_kept = peer.is_up() && peer.candidacy().is_some_and(|it| it.tenure.is_none());
+            let vote = match tenure.data_of_mut(node).filter(|_| is_kept) {
+                None => VoteState::Missing,
+                Some(data) => match facts.has_fetched((node, data), effects, now) {
+                    true => VoteState::Fetched,
+                    false => VoteState::Fetching,
+                },
+            };
+            let writer = peer.replica().filter(|_| peer.has_sent_data(settings.silent_ms(), now));
+            PossibleVoter {
+                node,
+                vote,
+                service: peer.service(),
+                is_connected: peer.is_connected(),
+                is_busy: peer.has_sent_keepalive(settings.silent_ms(), now),
+                was_heard: peer.heard_ms().is_some(),
+                silence_ms: facts.silence_ms(peer, now),
+                backlog_since_ms: writer
+                    .and_then(|it| peer.freshness.awaited_since_ms(facts.versions().delivered(it))),
+                is_pulled_from: peer.sync.is_pulling(),
+            }
+        };
+        let others: Vec<PossibleVoter> = facts.group().map(describe).collect();
+        if tenure.establish_by_connected(&others, settings, now.mono_ms) {
+            tracing::info!("This node is the primary of its group");
+            self.quorum.served_without_majority += 1;
+            self.role.set_lease(now.mono_ms + settings.lease_ms());
+        }
+    }
+
+    pub(super) fn receive_vote(
+        &mut self,
+        keyspace: &Keyspace,
+        (node, vote): (NodeId, Vote),
+        facts: Facts,
+        now: Now,
+    ) {
+        let Some(tenure) = self.quorum.tenure.as_mut().filter(|it| it.id == vote.tenure) else {
+            return;
+        };
+        let has_later_voters = tenure.needs_majority() && self.quorum.voters.merge(&vote.voters);
+        tenure.receive_vote(node, vote, facts.logs.progress.ticket(), now.mono_ms);
+        if has_later_voters && tenure.is_established() {
+            self.abandon_tenure(keyspace, facts);
+        }
+        self.review_soon(now);
+    }
+
+    /// Waits for the commands that this node executes as the primary, and lets no more begin.
+    pub(super) fn stop_commands(&self, keyspace: &Keyspace) {
+        if self.role.is_held() {
+            self.role.set_lease(MonoMs::ZERO);
+            keyspace.await_commands();
+        }
+        // The rest of a large flush goes on, and must spare what a successor writes (Q4).
+        keyspace.quorum_keys.clear();
+        keyspace.cap_stamps(u64::MAX);
+    }
+
+    /// Ends a tenure without an answer to the commands that no majority has confirmed.
+    pub(super) fn abandon_tenure(&mut self, keyspace: &Keyspace, facts: Facts) {
+        let Some(tenure) = self.quorum.tenure.take() else { return };
+        self.stop_commands(keyspace);
+        let (confirmations, ticket) = (&self.role.confirmations, facts.logs.progress.ticket());
+        if tenure.confirmed() > 0 {
+            tracing::warn!("This node is no longer the primary: no majority of its group follows");
+            confirmations.abandon(ticket);
+        }
+        confirmations.confirm(ticket);
+        confirmations.wake_at_count(1);
+        self.review.is_due = true;
+    }
+
+    /// Ends this node's tenure and vote, because its data is old. The node's next vote vouches for
+    /// no write.
+    pub(crate) fn note_old_data(&mut self, keyspace: &Keyspace, facts: Facts) {
+        self.abandon_tenure(keyspace, facts);
+        self.quorum.withdraw_vote();
+        self.quorum.voters.lacks_writes = self.needs_quorum();
+    }
+
+    /// Ends this node's tenure and vote, and forgets the voters, for CLUSTER RESET.
+    pub(crate) fn reset(&mut self, keyspace: &Keyspace, facts: Facts) {
+        self.abandon_tenure(keyspace, facts);
+        self.quorum = Quorum::default();
+    }
+}

@@ -1,0 +1,156 @@
+//! A follower's side of a tenure: it votes for the node that it has chosen (Q1), and confirms that
+//! node's probes (Q3).
+
+use super::Leadership;
+use super::probes::stamp_clock_ms;
+use crate::caller::Now;
+use crate::effects::Effects;
+use crate::facts::Facts;
+use crate::peers::PeerEffect;
+use crate::quorum::{Follower, LEASE_HEARTBEATS};
+use crate::settings::ReplicationSettings;
+use crate::wire::{Packet, QuorumMessage, Vote, VoterRecord};
+use headcount_base::{NodeId, is_planted};
+use headcount_store::Keyspace;
+use rand::RngExt;
+use rand::rngs::SmallRng;
+
+impl Leadership {
+    /// Continues with the voters that an earlier boot has stored. The ceilings that it has
+    /// confirmed are not stored, so this assumes the highest that agreeing clocks allow.
+    pub(crate) fn restore(
+        &mut self,
+        voters: VoterRecord,
+        settings: &ReplicationSettings,
+        now: Now,
+    ) {
+        if !voters.sets.is_empty() {
+            let ahead_ms = LEASE_HEARTBEATS * settings.heartbeat_ms() + settings.clock_slack_ms();
+            self.quorum.earlier_boot_until_ms = now.mono_ms + ahead_ms;
+        }
+        self.quorum.voters = voters;
+    }
+
+    /// Keeps this node's vote with the tenure of the node that it follows, and with no other. If
+    /// the flag is set, the vote has to be sent: the caller waits for the commands in progress,
+    /// drains their writes, and calls [`Leadership::send_vote`].
+    pub(crate) fn review_vote(&mut self, facts: Facts, rng: &mut SmallRng) -> (bool, Effects) {
+        let mut effects = Effects::default();
+        let followed = self.roster.entries.first().and_then(|me| me.follows);
+        let peer = followed.and_then(|node| facts.peers.get(&node));
+        let candidacy = peer.and_then(|peer| peer.candidacy()).unwrap_or_default();
+        let is_for_majority = !candidacy.without_quorum.is_current;
+        // A node that is loading may lack writes that it has confirmed, so no majority counts it.
+        let wanted =
+            followed.zip(candidacy.tenure).filter(|_| facts.is_serving || !is_for_majority);
+        let is_stopping = self.quorum.is_stopping && is_for_majority;
+        let connection = peer.and_then(|peer| peer.outgoing_id());
+        let up = connection.filter(|_| peer.is_some_and(|peer| peer.is_up()));
+        let is_over = |it: &Follower| {
+            Some((it.primary, it.tenure)) != wanted
+                || is_stopping && (up.is_none() || up != it.sent_on)
+        };
+        if self.quorum.follower.as_ref().is_some_and(is_over) {
+            self.quorum.withdraw_vote();
+        }
+        if let Some(follower) = self.quorum.follower.as_mut().filter(|_| is_stopping)
+            && !std::mem::replace(&mut follower.has_said_stopping, true)
+        {
+            let frame = Packet::Quorum(QuorumMessage::Stopping { vote: follower.vote }).to_frame();
+            effects.push(PeerEffect::SendAfterBatches(follower.primary, frame));
+        }
+        let Some((primary, tenure)) = wanted.filter(|_| !is_stopping) else {
+            return (false, effects);
+        };
+        let new = || Follower::new((primary, tenure), rng.random(), is_for_majority);
+        let sent_on = &mut self.quorum.follower.get_or_insert_with(new).sent_on;
+        (std::mem::replace(sent_on, connection) != connection && connection.is_some(), effects)
+    }
+
+    /// Sends this node's vote, which names all data that the node has.
+    pub(crate) fn send_vote(&self, keyspace: &Keyspace, facts: Facts, now: Now) -> Effects {
+        let mut effects = Effects::default();
+        let Some(follower) = &self.quorum.follower else { return effects };
+        let ceiling_ms = self.quorum.earlier_ceiling_ms(stamp_clock_ms(keyspace, now), now.mono_ms);
+        let vote = QuorumMessage::Vote(Box::new(Vote {
+            tenure: follower.tenure,
+            id: follower.vote,
+            may: facts.versions().may().clone(),
+            ceiling_ms: ceiling_ms.max(keyspace.last_stamp().time()),
+            voters: self.quorum.voters.clone(),
+        }));
+        effects
+            .push(PeerEffect::SendAfterBatches(follower.primary, Packet::Quorum(vote).to_frame()));
+        effects
+    }
+
+    /// Handles a message of a primary or a follower. No script may run.
+    pub(crate) fn receive(
+        &mut self,
+        keyspace: &Keyspace,
+        (node, message): (NodeId, QuorumMessage),
+        facts: Facts,
+        now: Now,
+    ) -> Effects {
+        let mut effects = Effects::default();
+        match (message, &mut self.quorum.follower, &mut self.quorum.tenure) {
+            (QuorumMessage::Vote(vote), ..) => {
+                self.receive_vote(keyspace, (node, *vote), facts, now);
+            }
+            (QuorumMessage::Probe(probe), Some(follower), _) if follower.vote == probe.vote => {
+                if let Some(voters) = &probe.voters {
+                    self.review.is_due |= self.quorum.voters.merge(voters);
+                }
+                let syncs =
+                    facts.settings().syncs_before_sending && !is_planted!(ConfirmedBeforeDurable);
+                follower.receive(*probe, syncs, now.mono_ms);
+                effects = self.confirm_probes(facts, now);
+            }
+            (QuorumMessage::Confirm { vote, drain }, _, Some(tenure)) => {
+                tenure.receive_confirm(node, vote, drain);
+            }
+            (QuorumMessage::Stopping { vote }, _, Some(tenure)) => {
+                tenure.receive_stop(node, vote);
+                self.review_soon(now);
+            }
+            (QuorumMessage::MayStop { vote }, Some(follower), _) if follower.vote == vote => {
+                self.quorum.withdraw_vote();
+                self.review_soon(now);
+            }
+            (QuorumMessage::Release { slot_map, ceiling_ms, batches }, ..)
+                if slot_map == facts.view.slot_map().hash() =>
+            {
+                effects = self.receive_release(keyspace, (node, ceiling_ms, batches), facts, now);
+            }
+            _ => {}
+        }
+        effects
+    }
+
+    /// Whether a step is awaited for which no message may arrive, so that ticks have to go on.
+    pub(crate) fn is_busy(&self) -> bool {
+        self.quorum.is_busy()
+    }
+
+    /// Confirms the probes whose data has arrived, and is on disk if it has to be (Q3).
+    pub(crate) fn confirm_probes(&mut self, facts: Facts, now: Now) -> Effects {
+        let mut effects = Effects::default();
+        let Some(follower) = &mut self.quorum.follower else { return effects };
+        let (node, vote, ticket) = (follower.primary, follower.vote, facts.logs.progress.ticket());
+        let Some(peer) = facts.peers.get(&node).filter(|peer| peer.replica().is_some()) else {
+            return effects;
+        };
+        let has = |seq, needs: &mut _| {
+            facts.held(peer) >= seq && facts.has_fetched((node, needs), &mut effects, now)
+        };
+        if follower.note_arrivals(has, ticket) {
+            self.quorum.stored_by = ticket;
+        }
+        if let Some(drain) = follower.take_confirmed(facts.logs.stored_drain()) {
+            let frame = Packet::Quorum(QuorumMessage::Confirm { vote, drain }).to_frame();
+            effects.push(PeerEffect::Send(node, frame));
+            self.quorum.voters.lacks_writes &= follower.counts_from.is_none_or(|it| drain < it);
+        }
+        effects
+    }
+}

@@ -1,0 +1,133 @@
+//! Decides whether a node that connects may be a peer, and learns from its greeting.
+
+use super::Membership;
+use crate::batch_logs::{BatchLogs, Cluster};
+use crate::caller::Now;
+use crate::effects::Effects;
+use crate::peers::{PeerEffect, PeerTable};
+use crate::wire::{ClientAddress, Greeting, Lineage, PeerRefusal, Verdict, VersionVector};
+use headcount_base::NodeId;
+
+impl Membership {
+    /// This node's greeting, for the handshake of its next connection.
+    pub(crate) fn greeting(&mut self, clients: ClientAddress) -> Greeting {
+        let lineage = self.admission.provenance.lineage(&self.view);
+        self.identity.greeting(clients, self.view.incarnations(), lineage)
+    }
+
+    /// Opens this node's epoch, and returns whether the log durably says so. Until it does, this
+    /// node must not connect with peers. Nor must a node that is giving up its data.
+    pub(crate) fn prepare_to_connect(&mut self, logs: &BatchLogs) -> bool {
+        if self.is_giving_up() {
+            return false;
+        }
+        self.identity.set_open(true);
+        logs.is_announced(&self.identity)
+    }
+
+    /// Checks whether the data of a node may merge with that of this one (R8).
+    pub(crate) fn judge(
+        &self,
+        peer: &Greeting,
+        peers: &PeerTable,
+        logs: &BatchLogs,
+    ) -> Result<(), PeerRefusal> {
+        self.admission.judge(self.reports(peers, logs), peer)
+    }
+
+    /// Records this node's verdict on a node that it has dialled.
+    pub(crate) fn note_judged_acceptor(&mut self, peer: Greeting, verdict: &Verdict) {
+        if verdict.judge_lacks {
+            self.admission.note_lacking(self.settings().incarnation, peer);
+        }
+    }
+
+    /// Records this node's verdict on a node that has dialled it.
+    pub(crate) fn note_judged_dialler(
+        &mut self,
+        peer: &Greeting,
+        verdict: &Verdict,
+        now: Now,
+    ) -> Effects {
+        let mut effects = Effects::default();
+        self.admission.note_judged(peer.node, verdict, now);
+        // Only a dialler acts on a verdict, so this node has to dial that one in turn.
+        if verdict.judge_lacks && verdict.objection.is_none() {
+            effects.push(PeerEffect::Dial(peer.node, peer.address.clone()));
+        }
+        effects
+    }
+
+    /// Records another node's verdict on this one, which the next tick acts on.
+    pub(crate) fn note_verdict(&mut self, verdict: Verdict) {
+        self.admission.note_verdict(verdict);
+    }
+
+    /// Learns from the greeting of a member what its data descends from, and what its group has
+    /// collected. That may show that other peers have old data.
+    pub(crate) fn learn_lineage(
+        &mut self,
+        greeting: &Greeting,
+        peers: &PeerTable,
+        logs: &BatchLogs,
+    ) -> Effects {
+        let mut effects = Effects::default();
+        let group = &self.identity.settings().group;
+        let is_of_group = |it: &&Lineage| it.members_of(group).contains(&greeting.node);
+        if let Some(lineage) = greeting.lineage.as_ref().filter(is_of_group) {
+            self.admission.provenance.note_met(&lineage.origins);
+            if self.admission.provenance.adopt(self.view.me(), &lineage.confirmed) {
+                for (node, _) in peers.iter().filter(|(node, _)| **node != greeting.node) {
+                    effects.append(self.hang_up_if_old(*node, peers, logs));
+                }
+            }
+        }
+        let cluster = Cluster { identity: &self.identity, view: &self.view, peers };
+        self.admission.note_group_of(cluster.reports(&logs.versions), greeting);
+        effects
+    }
+
+    /// Tells the failure detector of a peer to which this node has opened a connection.
+    pub(crate) fn announce_to(&mut self, peer: &Greeting, now: Now) -> Effects {
+        self.detector.announce_to(peer, now);
+        self.follow_detector(now)
+    }
+
+    /// Closes the connections with a node of this group if its report shows that it has old state.
+    /// That node was admitted before this one knew what was collected, and is judged again.
+    pub(crate) fn hang_up_if_old(
+        &self,
+        node: NodeId,
+        peers: &PeerTable,
+        logs: &BatchLogs,
+    ) -> Effects {
+        let mut effects = Effects::default();
+        let confirmed = &self.admission.provenance.confirmed;
+        if self.view.is_in_my_group(node)
+            && let Some((report, entry)) =
+                self.reports(peers, logs).of(node).zip(self.view.get(node))
+            && confirmed.is_lacked_by((node, entry.incarnation), &report.holds, &report.may)
+        {
+            effects.push(PeerEffect::HangUp(node, "the peer has old data".to_owned()));
+        }
+        effects
+    }
+
+    /// Records that this node has fetched the data of a peer, which has these origins.
+    pub(crate) fn note_fetched(&mut self, origins: &[u64]) {
+        self.admission.provenance.note_fetched(origins);
+    }
+
+    /// Records what the members have confirmed of all that was `collected`, except those that are
+    /// `fenced_off`. Call this after each step of the collector, so that both are in one record
+    /// group.
+    pub(crate) fn review_confirmed(
+        &mut self,
+        (collected, fenced_off): (&VersionVector, &[NodeId]),
+        peers: &PeerTable,
+        logs: &BatchLogs,
+    ) {
+        let cluster = Cluster { identity: &self.identity, view: &self.view, peers };
+        self.admission.provenance.review(cluster.reports(&logs.versions), collected, fenced_off);
+    }
+}

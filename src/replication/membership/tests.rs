@@ -1,0 +1,58 @@
+//! Membership alone, with peers that a test sets by hand.
+
+use super::*;
+use crate::effects::Effect;
+use crate::facts::Fixture;
+use crate::wire::{MemberState, Objection, PeerRefusal};
+use rand::SeedableRng;
+
+/// Returns node 1 with the absent member 2.
+fn with_a_member() -> (Membership, Fixture) {
+    let mut around = Fixture::new(1);
+    let mut part =
+        Membership::new(around.identity.settings().clone(), &mut SmallRng::seed_from_u64(1));
+    let effects = part.admit(&[Fixture::identity_of(2).entry()], Fixture::at(0));
+    assert!(matches!(effects.0[..], [Effect::EntryMerged { .. }, Effect::ViewChanged]));
+    around.add_member(2);
+    (part, around)
+}
+
+#[test]
+fn a_known_entry_has_no_effects() {
+    let (mut part, _) = with_a_member();
+    assert!(part.admit(&[Fixture::identity_of(2).entry()], Fixture::at(1)).0.is_empty());
+}
+
+#[test]
+fn an_absent_member_is_removed_only_after_node_forget_after() {
+    let (mut part, around) = with_a_member();
+    part.view.restore_quorum(vec![NodeId::new(1)]);
+    assert!(part.remove_missing(&around.peers, Fixture::at(60_000)).0.is_empty());
+    let effects = part.remove_missing(&around.peers, Fixture::at(60_001));
+    assert!(matches!(effects.0[..], [Effect::MemberRemoved { .. }, Effect::ViewChanged]));
+}
+
+#[test]
+fn a_removed_node_is_refused() {
+    let (mut part, around) = with_a_member();
+    let peer = Fixture::identity_of(2).greeting(Default::default(), vec![], Default::default());
+    assert_eq!(part.judge(&peer, &around.peers, &around.logs), Ok(()));
+    assert!(!part.remove(peer.node, MemberState::Removed).0.is_empty());
+    let Err(PeerRefusal::Verdict(verdict)) = part.judge(&peer, &around.peers, &around.logs) else {
+        panic!("no verdict");
+    };
+    assert_eq!(verdict.objection, Some(Objection::Removed));
+}
+
+#[test]
+fn a_reset_waits_for_the_farewell_and_ends_without_members() {
+    let (mut part, around) = with_a_member();
+    part.schedule_reset(true, 0, Fixture::at(0));
+    let mut restart_at =
+        |ms| part.next_restart(&around.keyspace, (&around.peers, &around.logs), Fixture::at(ms)).0;
+    assert_eq!(restart_at(299), None);
+    assert_eq!(restart_at(300), Some(Restart::FromScratch { is_reset: true }));
+    part.start_from_scratch(&around.keyspace, &mut SmallRng::seed_from_u64(2), Fixture::at(300));
+    assert_ne!(part.settings().node, NodeId::new(1));
+    assert_eq!((part.view.count_known(), part.is_departing()), (1, false));
+}

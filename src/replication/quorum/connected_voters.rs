@@ -1,0 +1,167 @@
+//! The voters of a tenure without `primary-quorum`: the nodes of the group that are connected, or
+//! may be about to connect. docs/design/primary.md explains each wait.
+
+use crate::service::BUSY_TIMEOUTS;
+use crate::settings::ReplicationSettings;
+use crate::wire::Service;
+use headcount_base::{MonoMs, NodeId};
+
+/// How far another node has come in voting for this node's tenure.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum VoteState {
+    #[default]
+    Missing,
+    /// The vote has arrived, and this node lacks some of the data that the vote names.
+    Fetching,
+    Fetched,
+}
+
+/// What this node knows of another member of its group.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct PossibleVoter {
+    pub(crate) node: NodeId,
+    pub(crate) vote: VoteState,
+    pub(crate) service: Service,
+    /// Whether any connection with the member is open.
+    pub(crate) is_connected: bool,
+    /// Whether the member sends keepalives, or has just done so.
+    pub(crate) is_busy: bool,
+    /// Whether this node has heard the member since its own start.
+    pub(crate) was_heard: bool,
+    /// How long the member has been silent while this node was running.
+    pub(crate) silence_ms: u64,
+    /// Since when the member's next batch is known to exist, while its batches keep arriving.
+    pub(crate) backlog_since_ms: Option<MonoMs>,
+    /// Whether this node pulls from the member in an anti-entropy round.
+    pub(crate) is_pulled_from: bool,
+}
+
+/// The wait for the votes and the data of the connected nodes.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ConnectedVoters {
+    began_ms: MonoMs,
+    /// When data that the tenure waits for was last seen to arrive.
+    progress_ms: MonoMs,
+}
+
+impl ConnectedVoters {
+    pub(crate) fn new(now_ms: MonoMs) -> ConnectedVoters {
+        ConnectedVoters { began_ms: now_ms, progress_ms: now_ms }
+    }
+
+    /// Whether the tenure has to wait for none of the `others` of its group any more.
+    pub(crate) fn have_voted(
+        &mut self,
+        others: &[PossibleVoter],
+        settings: &ReplicationSettings,
+        now_ms: MonoMs,
+    ) -> bool {
+        if self.is_data_arriving(others) {
+            self.progress_ms = now_ms;
+        }
+        let awaited = awaited(others, settings);
+        let Some(PossibleVoter { node, .. }) = awaited.first() else { return true };
+        let timeouts = if awaited.iter().any(|it| it.is_busy) { BUSY_TIMEOUTS } else { 1 };
+        let limit_ms = (timeouts * settings.node_timeout_ms).max(2 * settings.silent_ms());
+        let is_overdue = now_ms.since(self.progress_ms) >= limit_ms;
+        if is_overdue {
+            tracing::warn!(
+                "Node {node:08x} has not handed over in time. Commands on keys of primary-prefix \
+                 may miss its writes until these have arrived"
+            );
+        }
+        is_overdue
+    }
+
+    /// Whether the batches ahead of a vote are arriving, or the data that a vote has named.
+    fn is_data_arriving(&self, others: &[PossibleVoter]) -> bool {
+        others.iter().any(|other| match other.vote {
+            VoteState::Missing => other.backlog_since_ms.is_some_and(|it| it <= self.began_ms),
+            VoteState::Fetching => others.iter().any(|it| it.is_pulled_from),
+            VoteState::Fetched => false,
+        })
+    }
+}
+
+/// Returns the members whose vote or data is missing, and that may still be running.
+fn awaited<'v>(
+    others: &'v [PossibleVoter],
+    settings: &ReplicationSettings,
+) -> Vec<&'v PossibleVoter> {
+    let votes = others.iter().filter(|it| it.vote != VoteState::Missing).count();
+    let has_majority = 2 * (votes + 1) > others.len() + 1;
+    // A node that loses several peers at once is more likely to be cut off than to be the last.
+    let is_just_lost = |it: &&PossibleVoter| {
+        it.was_heard
+            && !it.is_connected
+            && it.service != Service::Ending
+            && it.silence_ms < settings.failover_ms()
+    };
+    let has_lost_several = others.iter().filter(is_just_lost).count() > 1;
+    let is_awaited = |it: &&PossibleVoter| match it.vote {
+        VoteState::Fetched => false,
+        VoteState::Fetching => true,
+        VoteState::Missing if it.is_connected || it.is_busy => true,
+        VoteState::Missing if it.service == Service::Ending => false,
+        // After this node's start, a member's connection or keepalives may still be on their way.
+        VoteState::Missing if has_majority && it.was_heard => false,
+        VoteState::Missing if has_lost_several => it.silence_ms < settings.failover_ms(),
+        VoteState::Missing => it.silence_ms < settings.silent_ms(),
+    };
+    others.iter().filter(is_awaited).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn connected() -> PossibleVoter {
+        PossibleVoter { service: Service::Since(2), is_connected: true, ..PossibleVoter::default() }
+    }
+
+    /// The time after which a node serves, if the only other one stays as it is.
+    fn serves_after_ms(other: &PossibleVoter) -> Option<u64> {
+        let (mut voters, settings) =
+            (ConnectedVoters::new(MonoMs::ZERO), ReplicationSettings::for_tests(1));
+        (0..40_000).step_by(100).find(|now_ms| {
+            let other = PossibleVoter { silence_ms: *now_ms, ..other.clone() };
+            voters.have_voted(&[other], &settings, MonoMs::new(*now_ms))
+        })
+    }
+
+    #[test]
+    fn every_wait_for_a_vote_ends() {
+        let lost = PossibleVoter { is_connected: false, ..connected() };
+        assert_eq!(serves_after_ms(&connected()), Some(5000));
+        assert_eq!(serves_after_ms(&PossibleVoter { is_busy: true, ..connected() }), Some(30_000));
+        assert_eq!(serves_after_ms(&lost), Some(1700));
+        assert_eq!(serves_after_ms(&PossibleVoter { is_busy: true, ..lost.clone() }), Some(30_000));
+        assert_eq!(serves_after_ms(&PossibleVoter { service: Service::Ending, ..lost }), Some(0));
+    }
+
+    #[test]
+    fn a_majority_that_has_just_started_waits_for_the_other_member() {
+        let friend = PossibleVoter { vote: VoteState::Fetched, ..connected() };
+        for (was_heard, silence_ms, serves) in
+            [(true, 0, true), (false, 0, false), (false, 1700, true)]
+        {
+            let others =
+                [friend.clone(), PossibleVoter { was_heard, silence_ms, ..Default::default() }];
+            let (mut voters, settings) =
+                (ConnectedVoters::new(MonoMs::ZERO), ReplicationSettings::for_tests(1));
+            assert_eq!(voters.have_voted(&others, &settings, MonoMs::ZERO), serves);
+        }
+    }
+
+    #[test]
+    fn a_tenure_waits_for_as_long_as_earlier_writes_keep_arriving() {
+        let lagging = |ms| PossibleVoter { backlog_since_ms: Some(MonoMs::new(ms)), ..connected() };
+        assert_eq!(serves_after_ms(&lagging(0)), None);
+        assert_eq!(serves_after_ms(&lagging(1)), Some(5000));
+        let pulled = PossibleVoter { is_pulled_from: true, ..connected() };
+        assert_eq!(serves_after_ms(&pulled), Some(5000));
+        let ahead = PossibleVoter { vote: VoteState::Fetching, ..connected() };
+        assert_eq!(serves_after_ms(&ahead), Some(5000));
+        assert_eq!(serves_after_ms(&PossibleVoter { is_pulled_from: true, ..ahead }), None);
+    }
+}
