@@ -282,7 +282,7 @@ mod tests {
             .expect("admission");
         let keyspace = Keyspace::new(
             16,
-            mine.identity().replica(),
+            mine.membership.identity().replica(),
             ChangeHistory::Replicated,
             now.wall_ms.get(),
         );

@@ -434,7 +434,7 @@ pub(crate) mod tests {
         mine.logs.keep_journal();
         let keyspace = Keyspace::new(
             16,
-            mine.identity().replica(),
+            mine.membership.identity().replica(),
             ChangeHistory::Replicated,
             now.wall_ms.get(),
         );
