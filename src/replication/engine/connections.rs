@@ -234,7 +234,7 @@ impl ReplicationEngine {
 #[cfg(test)]
 mod tests {
     use crate::caller::Now;
-    use crate::engine::ReplicationEngine;
+    use crate::engine::{Arrival, ReplicationEngine};
     use crate::identity::ReplicaIdentity;
     use crate::settings::ReplicationSettings;
     use crate::wire::message::{ControlMessage, KIND_CONTROL, SyncQuestion};
@@ -266,7 +266,7 @@ mod tests {
             Default::default(),
         );
         engine.opened(OUT, "b:1", peer.clone(), Resume { delivered: 0 }, now)?;
-        engine.accept(INCOMING, peer, crate::Arrival::Direct, now)?;
+        engine.accept(INCOMING, peer, Arrival::Direct, now)?;
         engine.peers.heard(INCOMING, now)?;
         engine.tick(&keyspace, now);
         assert!(!asks(&mut engine));

@@ -2,7 +2,7 @@
 //! snapshots.
 
 use crate::caller::Now;
-use crate::engine::ReplicationEngine;
+use crate::engine::{Arrival, ReplicationEngine};
 use crate::journal::saving::Saving;
 use crate::settings::ReplicationSettings;
 use crate::wire::FrameReader;
@@ -73,9 +73,8 @@ impl Pair {
             let greeting = self.engines[from].greeting();
             let (acceptor, connection) = (&mut self.engines[to], from as u64);
             let answer = acceptor.greeting();
-            let resume = acceptor
-                .accept(connection, greeting, crate::Arrival::Direct, now)
-                .expect("admission");
+            let resume =
+                acceptor.accept(connection, greeting, Arrival::Direct, now).expect("admission");
             let address = answer.address.clone();
             self.engines[from]
                 .opened(connection, &address, answer, resume, now)

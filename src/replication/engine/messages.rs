@@ -47,7 +47,7 @@ impl ReplicationEngine {
                 self.carry_out(effects);
             }
             ControlMessage::Gossip(bytes) => {
-                return self.receive_packet(keyspace, node, Packet::read(&bytes), now);
+                return self.receive_gossip(keyspace, node, &bytes, now);
             }
             ControlMessage::Ask(ask) => self.answer(keyspace, node, &ask, now),
             ControlMessage::Answer(answer) => {
@@ -100,16 +100,10 @@ impl ReplicationEngine {
         self.logs.publish_confirmed_by(self.membership.cluster(&self.peers), node);
     }
 
-    fn receive_packet(
-        &mut self,
-        keyspace: &Keyspace,
-        node: NodeId,
-        packet: Packet<'_>,
-        now: Now,
-    ) -> Affected {
-        let Some(peer) = self.peers.get_mut(&node) else { return Affected::Sender };
+    fn receive_packet(&mut self, keyspace: &Keyspace, node: NodeId, packet: Packet<'_>, now: Now) {
+        let Some(peer) = self.peers.get_mut(&node) else { return };
         let is_in_my_group = self.membership.view().is_in_my_group(node);
-        let (mut affected, mut effects) = (Affected::Sender, Effects::default());
+        let mut effects = Effects::default();
         match packet {
             Packet::Notice(notice) => {
                 if peer.service() == Service::Loading {
@@ -122,30 +116,20 @@ impl ReplicationEngine {
                 self.leadership.note_notice(node, &notice, facts!(self), now);
                 self.peers.noticed(node, notice);
             }
-            Packet::Quorum(message) => {
-                return self.receive_for_primary(keyspace, node, message, now);
+            Packet::Quorum(it) => {
+                effects = self.leadership.receive(keyspace, (node, it), facts!(self), now);
             }
-            Packet::Appointment(()) => {
-                self.leadership.note_appointment(self.membership.settings().node, now);
-            }
+            Packet::Appointment(()) => self.leadership.note_appointment(facts!(self), now),
             Packet::Unheard(()) => {
                 peer.note_unheard(self.ticks.woke_ms(), now);
                 self.ticks.wake_soon();
             }
             Packet::Marks(marks) => self.peers.note_marks(node, marks, &self.logs.versions),
-            Packet::SlotMap(slot_map) => {
-                self.learn_slot_map(keyspace, &slot_map);
-                affected = Affected::AllPeers;
-            }
+            Packet::SlotMap(slot_map) => self.learn_slot_map(keyspace, &slot_map),
             Packet::AckRequest(()) => {
-                if let Some(replica) = peer.replica() {
-                    peer.owed.note_requested(self.logs.versions.delivered(replica));
-                }
                 // Another group needs more than an acknowledgement only for a step of a move.
-                match is_in_my_group || self.moves.is_in_step() {
-                    true => peer.report_soon(),
-                    false => peer.heartbeat_soon(),
-                }
+                let needs_report = is_in_my_group || self.moves.is_in_step();
+                peer.note_ack_request(|log| self.logs.versions.delivered(log), needs_report);
                 self.ticks.wake_now(now);
             }
             Packet::DiskRequest(()) => {
@@ -153,7 +137,6 @@ impl ReplicationEngine {
                     true => self.logs.persist_all(),
                     false => self.logs.sync(),
                 }
-                affected = Affected::AllPeers;
             }
             Packet::Synced(message) => {
                 self.synced.receive(node, message, facts!(self));
@@ -161,40 +144,41 @@ impl ReplicationEngine {
             }
             // The owner of the sockets handles these packets itself (`Packet::single_server_in`).
             Packet::SingleServer(_) => {}
-            Packet::Recorder(message) => {
-                self.receive_for_recorder(keyspace, node, message, now);
-                affected = Affected::AllPeers;
-            }
+            Packet::Recorder(message) => self.receive_for_recorder(keyspace, node, message, now),
             Packet::OldNames(message) => effects = self.garbage.receive_old_names(node, message),
             Packet::HealthReport(report) => peer.set_health_report(*report, now),
-            Packet::Claims(fingerprints) => {
-                keyspace.claims.compare(fingerprints, now.wall_ms.get())
-            }
+            Packet::Claims(claims) => keyspace.claims.compare(claims, now.wall_ms.get()),
             Packet::Detector(bytes) => {
-                (effects, affected) =
-                    (self.membership.receive_for_detector(bytes, now), Affected::AllPeers);
+                effects = self.membership.receive_for_detector(bytes, now);
                 self.ticks.wake_by(self.membership.deadline_ms());
             }
         }
         self.carry_out(effects);
-        affected
     }
 
-    fn receive_for_primary(
+    /// Handles a packet, and finds out to whom this node may have something to send after it.
+    fn receive_gossip(
         &mut self,
         keyspace: &Keyspace,
         node: NodeId,
-        message: QuorumMessage,
+        bytes: &[u8],
         now: Now,
     ) -> Affected {
-        let is_confirmation = matches!(message, QuorumMessage::Confirm { .. });
-        let effects = self.leadership.receive(keyspace, (node, message), facts!(self), now);
-        self.carry_out(effects);
-        let has_probed = is_confirmation && !self.probe(keyspace, now).is_empty();
-        if self.leadership.is_busy() {
-            self.ticks.wake_soon();
+        use Packet::{Detector, DiskRequest, Quorum, Recorder, SlotMap};
+        let packet = Packet::read(bytes);
+        let mut affects_all =
+            matches!(packet, SlotMap(_) | DiskRequest(()) | Recorder(_) | Detector(_));
+        let is_for_primary = matches!(packet, Quorum(_));
+        let is_confirmation = matches!(packet, Quorum(QuorumMessage::Confirm { .. }));
+        self.receive_packet(keyspace, node, packet, now);
+        if is_for_primary {
+            // A confirmation may let the next probe go, which clients are waiting for.
+            affects_all = is_confirmation && !self.probe(keyspace, now).is_empty()
+                || self.leadership.awaits_disk(self.logs.stored_drain());
+            if self.leadership.is_busy() {
+                self.ticks.wake_soon();
+            }
         }
-        let awaits_disk = self.leadership.awaits_disk(self.logs.stored_drain());
-        if has_probed || awaits_disk { Affected::AllPeers } else { Affected::Sender }
+        if affects_all { Affected::AllPeers } else { Affected::Sender }
     }
 }

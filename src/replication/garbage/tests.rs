@@ -1,7 +1,7 @@
 //! Garbage alone, with peers that a test sets by hand.
 
 use super::*;
-use crate::batch_logs::LogEffect;
+use crate::batch_logs::{Cluster, LogEffect};
 use crate::effects::Effect;
 use crate::facts::Fixture;
 use crate::peers::PeerEffect;
@@ -21,7 +21,7 @@ fn leave_tombstone(around: &mut Fixture, name: &[u8], ms: u64) {
         }
         drop(keys);
         let Fixture { identity, view, peers, logs, keyspace, .. } = around;
-        let cluster = crate::batch_logs::Cluster { identity, view, peers };
+        let cluster = Cluster { identity, view, peers };
         logs.drain(cluster, (keyspace, DrainExtent::Whole), None, now);
     }
 }
@@ -42,7 +42,10 @@ fn run_housekeeping(
         }
         drop(part.collect(keyspace, facts, now));
         effects.extend(part.review_absence(keyspace, facts, rng, now).0);
-        effects.extend(part.build_fence(keyspace, facts, now).1.0);
+        if part.build_fence(keyspace, facts, now).0 {
+            let Fixture { identity, view, peers, logs, keyspace, .. } = around;
+            logs.append_empty_batch(Cluster { identity, view, peers }, keyspace, None, now);
+        }
     }
     effects
 }

@@ -74,8 +74,8 @@ impl Leadership {
     }
 
     /// Records that FAILOVER on another node has named this one.
-    pub(crate) fn note_appointment(&mut self, me: NodeId, now: Now) {
-        self.review.appointees.insert(me);
+    pub(crate) fn note_appointment(&mut self, facts: Facts, now: Now) {
+        self.review.appointees.insert(facts.settings().node);
         self.review_soon(now);
     }
 

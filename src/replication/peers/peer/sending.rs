@@ -46,6 +46,19 @@ impl PeerState {
         self.out.as_ref().is_some_and(|out| out.bundle_ms > 0)
     }
 
+    /// Schedules the answer to the peer's request for an acknowledgement, and a version report if
+    /// the peer `needs_report`. `delivered` returns the last batch that has arrived of a batch log.
+    pub(crate) fn note_ack_request(
+        &mut self,
+        delivered: impl FnOnce(Replica) -> u64,
+        needs_report: bool,
+    ) {
+        if let Some(batch_log) = self.replica {
+            self.owed.note_requested(delivered(batch_log));
+        }
+        if needs_report { self.report_soon() } else { self.heartbeat_soon() }
+    }
+
     /// Lets the batches up to `seq` go without waiting for their bundle.
     pub(crate) fn hurry(&mut self, seq: u64) {
         self.out.iter_mut().filter(|out| out.bundle_ms > 0).for_each(|out| out.flush(seq));

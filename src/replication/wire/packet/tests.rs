@@ -216,7 +216,7 @@ fn the_messages_in_a_single_server_packet_keep_their_bytes() {
     }
 }
 
-fn of_the_primary() -> [(Packet<'static>, &'static str); 9] {
+fn candidacy() -> Option<Candidacy> {
     let merit = Merit { condition: Condition::Stale, appointment: 3, priority: 4 };
     let choice = Some(Choice {
         node: NodeId::new(7),
@@ -225,14 +225,17 @@ fn of_the_primary() -> [(Packet<'static>, &'static str); 9] {
         seniority: 5,
         contact: Contact::Silent,
     });
-    let candidacy = Some(Candidacy {
+    Some(Candidacy {
         merit,
         choice,
         tenure: Some(6),
         takeovers: Some(9),
         served_ms: 8,
         ..Default::default()
-    });
+    })
+}
+
+fn of_the_primary() -> [(Packet<'static>, &'static str); 9] {
     let voters = VoterRecord {
         promised: 3,
         ballot: 2,
@@ -258,7 +261,7 @@ fn of_the_primary() -> [(Packet<'static>, &'static str); 9] {
     };
     [
         (
-            Packet::Notice(Notice { candidacy, ..notice(Service::Loading, 0) }),
+            Packet::Notice(Notice { candidacy: candidacy(), ..notice(Service::Loading, 0) }),
             "ffffffffff 00 0168 eb31 00 07 01010101010101010101010101010101 02 020304 0107020203040501 0106 0109 08",
         ),
         (
