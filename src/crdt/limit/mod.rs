@@ -7,9 +7,9 @@
 //! - A *named holder* has one reservation, which is last-writer-wins.
 //!
 //! Every node expires a reservation by its own clock. So an expired holder leaves no tombstone
-//! ([`Structure::Reservations`](crate::Structure::Reservations)), however long a partition lasts. For the same reason, a named
-//! holder that releases or shortens its reservation stays in the collection until the earlier one
-//! would have expired: a node that has missed the change would otherwise bring it back.
+//! ([`crate::Structure::Reservations`]), however long a partition lasts. For the same reason, a
+//! named holder that releases or shortens its reservation stays in the collection until the earlier
+//! one would have expired: a node that has missed the change would otherwise bring it back.
 //! docs/design/replication.md says what prevents that after a DEL or a concurrent write.
 
 mod bucket;
