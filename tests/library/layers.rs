@@ -1,5 +1,6 @@
 //! Enforces the layers of ARCHITECTURE.md, and the limits that keep files small and `unsafe` rare.
 
+mod engine;
 mod outline;
 mod rules;
 mod snippets;
