@@ -50,16 +50,27 @@ fn cut_off(seed: u64, writes: u64, last: Fault) -> Plan {
 
 const WIPE: Fault = Fault::Wipe { node: 0 };
 
+/// A node sets one key `writes` times, and loses its data while these writes are on their way.
+fn in_flight(writes: u64) -> Plan {
+    let mut plan = cut_off(0, writes, WIPE);
+    plan.steps.remove(0);
+    plan.steps.iter_mut().last().into_iter().for_each(|wipe| wipe.at_ms += 150);
+    let (delay_ms, buffer_bytes, window_bytes) = ((200, 200), 100_000, 100_000);
+    Plan { setting: Setting { delay_ms, buffer_bytes, window_bytes, ..plan.setting }, ..plan }
+}
+
 #[test]
 fn a_run_counts_the_writes_that_it_loses() {
     let uses = |last| run(&cut_off(0, 3, last)).expect("it passes").usage.uses;
     assert_eq!(uses(Fault::Heal), BTreeMap::new());
-    assert_eq!(uses(WIPE), BTreeMap::from([(LostWrites, 1), (Open, 3)]));
+    assert_eq!(uses(WIPE), BTreeMap::from([(LostWrites, 1)]));
+    let uses = run(&in_flight(3)).expect("it passes").usage.uses;
+    assert_eq!(uses.get(&Open), Some(&3));
 }
 
 #[test]
 fn a_run_fails_above_its_budget() {
-    let plan = cut_off(0, Open.row().budget.with_faults as u64 + 1, WIPE);
+    let plan = in_flight(Open.row().budget.with_faults as u64 + 1);
     run_without_budgets(&plan).expect("every check passes");
     let error = run(&plan).expect_err("too much is open");
     assert!(error.contains("for a run with faults: Open."), "{error}");

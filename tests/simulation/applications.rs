@@ -1,48 +1,105 @@
-//! Applications whose keys expire, on three nodes with at most one fault. They judge by the replies
-//! alone, and know nothing of incarnations or merges.
+//! Applications on a cluster with the shipped settings. They judge by the replies alone, and know
+//! nothing of incarnations or merges.
 
+mod accounts;
 mod counted;
+mod features;
+mod life;
 mod limiter;
+mod locks;
 mod long_lived;
+mod meter;
+mod operations;
+mod presence;
+mod primary_client;
+mod queue;
+mod requests;
 mod scenario;
 mod session;
 mod sliding;
+mod troubles;
 
 use crate::seeds::seeds;
+use crate::simulator::runner::panic_message;
+use features::Features;
+use headcount_testkit::random::Random;
 use scenario::{Scenario, User};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use troubles::Trouble;
 
-const SEEDS: u64 = 40;
+/// Plays a scenario. An error describes a wrong reply or a panic, and what had happened until then.
+fn play(
+    seed: u64,
+    features: Features,
+    script: impl FnOnce(&mut Scenario) -> Result<(), String>,
+) -> Result<(), String> {
+    let mut scenario = Scenario::new(seed, features)?;
+    let played = catch_unwind(AssertUnwindSafe(|| script(&mut scenario)));
+    let played = played.unwrap_or_else(|panic| Err(format!("panic: {}", panic_message(&*panic))));
+    let (now_ms, diary) = (scenario.now_ms(), scenario.diary.join("\n"));
+    played.map_err(|error| format!("at {now_ms} ms: {error}\n{features:?}\n{diary}"))
+}
 
+fn run_all(seed: u64) -> Result<(), String> {
+    play(seed, Features::draw(seed), life::live)
+}
+
+/// Plays one day of three nodes with the default configuration.
+fn run_day(seed: u64, users: fn(&mut Random) -> Vec<Box<dyn User>>) -> Result<(), String> {
+    play(seed, Features::DEFAULT, |scenario| {
+        let trouble = Trouble::draw_usual(&mut scenario.random, scenario.world.now_ms);
+        let mut users = users(&mut scenario.random);
+        scenario.pass_day(trouble, &mut Vec::from_iter(&mut users))
+    })
+}
+
+/// Many keys and members that expire meet more races with deadlines than all applications do.
 fn run(seed: u64) -> Result<(), String> {
     run_keys(seed).and_then(|()| run_members(seed))
 }
 
 fn run_members(seed: u64) -> Result<(), String> {
-    let mut scenario = Scenario::new(seed);
-    let mut users: Vec<Box<dyn User>> = Vec::new();
-    for number in [1, 2, 4, 5, 10, 11] {
-        users.push(Box::new(limiter::Limiter::new(number, &mut scenario.random)));
-    }
-    users.extend((0..3).map(|number| Box::new(sliding::Sliding::new(number)) as _));
-    scenario.run(&mut users)
+    run_day(seed, |random| {
+        let mut users: Vec<Box<dyn User>> = Vec::new();
+        for number in [1, 2, 4, 5, 10, 11] {
+            users.push(Box::new(limiter::Limiter::new(number, random)));
+        }
+        users.extend((0..3).map(|number| Box::new(sliding::Sliding::new(number)) as _));
+        users
+    })
 }
 
 fn run_keys(seed: u64) -> Result<(), String> {
-    let mut scenario = Scenario::new(seed);
-    let mut users: Vec<Box<dyn User>> = Vec::new();
-    for number in 0..8 {
-        users.push(Box::new(limiter::Limiter::new(3 * number, &mut scenario.random)));
-    }
-    users.extend((0..3).map(|number| Box::new(session::Session::new(number)) as _));
-    users.push(Box::new(long_lived::LongLived));
-    scenario.run(&mut users)
+    run_day(seed, |random| {
+        let mut users: Vec<Box<dyn User>> = Vec::new();
+        for number in 0..8 {
+            users.push(Box::new(limiter::Limiter::new(3 * number, random)));
+        }
+        users.extend((0..3).map(|number| Box::new(session::Session::new(number)) as _));
+        users.push(Box::new(long_lived::LongLived));
+        users
+    })
+}
+
+/// Reports all seeds that fail: in full, or by one line each with `HEADCOUNT_SIMULATION_LIST`.
+fn explore(count: u64, run: fn(u64) -> Result<(), String>) {
+    let lists = std::env::var_os("HEADCOUNT_SIMULATION_LIST").is_some();
+    let failures = seeds(count).filter_map(|seed| Some((seed, run(seed).err()?)));
+    let printed = failures.map(|(seed, error)| {
+        let lines = error.lines().take(if lists { 1 } else { usize::MAX });
+        println!("HEADCOUNT_SEED={seed}: {}", Vec::from_iter(lines).join("\n"));
+    });
+    assert_eq!(printed.count(), 0, "seeds that failed");
+}
+
+#[test]
+fn all_applications_get_right_replies_whatever_is_turned_on() {
+    explore(12, run_all);
 }
 
 #[test]
 fn limiters_and_sessions_get_what_they_would_from_one_server() {
-    let failure = |seed| run(seed).err().map(|error| format!("HEADCOUNT_SEED={seed}: {error}"));
-    let failures: Vec<String> = seeds(SEEDS).filter_map(failure).take(20).collect();
-    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
+    explore(40, run);
 }
 
 #[test]
@@ -66,6 +123,7 @@ fn each_rule_of_expiry_is_needed() {
     use headcount_base::planted::{Bug, plant};
     // The search begins at a seed that has found the defect before.
     for (bug, first) in [
+        (Bug::SingleIncarnation, 0),
         (Bug::DeadlineNotAdopted, 0),
         (Bug::ExpiredKeyJoinsNew, 198),
         (Bug::ClockNotChecked, 0),

@@ -71,7 +71,11 @@ fn traffic_and_lag_return_to_normal_while_the_writes_go_on() {
         for (from, to) in [(0, 1), (0, VICTIM), (1, VICTIM), (VICTIM, 0)] {
             assert!(run.lag_ms(from, to) <= 200, "from {from} to {to}");
         }
-        assert!(run.cluster.longest_merge_ms <= 50, "{} ms", run.cluster.longest_merge_ms);
+        assert!(
+            run.cluster.world.statistics.longest_merge_ms <= 50,
+            "{} ms",
+            run.cluster.world.statistics.longest_merge_ms
+        );
         run.finish();
     }
 }

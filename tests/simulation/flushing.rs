@@ -38,8 +38,8 @@ struct Reply {
     ticket: u64,
 }
 
-struct Run<'p> {
-    world: World<'p>,
+struct Run {
+    world: World,
     random: Random,
     /// Whether nodes miss batches, so that counts can arrive before their tokens.
     has_gaps: bool,
@@ -87,7 +87,7 @@ fn add(keys: &mut Keys<'_>, Request { counter, by, .. }: Request) -> Increment {
     .expect("a count")
 }
 
-impl Run<'_> {
+impl Run {
     /// Locks a counter and a token, if the node serves clients.
     fn open(&self, node: NodeIndex, counter: usize, token: &[u8]) -> Option<Keys<'_>> {
         let process = self.world.nodes[node].process.as_ref()?;

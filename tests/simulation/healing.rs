@@ -53,7 +53,7 @@ fn plan(seed: u64) -> Plan {
     Plan { seed, setting, steps }
 }
 
-fn heals_in_time(world: &mut World<'_>) -> Result<Outcome, String> {
+fn heals_in_time(world: &mut World) -> Result<Outcome, String> {
     let heals = |step: &Step| matches!(step.action, Action::Fault(Fault::Heal));
     world.run_until(END_MS + HEALED_MS)?;
     let digests = [0, 1, 2].map(|node| world.digest(node));

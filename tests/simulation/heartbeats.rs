@@ -50,7 +50,7 @@ fn plan(seed: u64) -> Plan {
 
 /// Runs until `at_ms` and checks what a node shows: whether the session exists, and which members
 /// are online.
-fn expect(world: &mut World<'_>, at_ms: u64, node: NodeIndex, session: bool, online: u8) {
+fn expect(world: &mut World, at_ms: u64, node: NodeIndex, session: bool, online: u8) {
     world.run_until(at_ms).expect("no promise is broken");
     let seen = |key_id| format!("{:?}", world.view(node, key_id).expect("it can be read"));
     let (text, members) = (seen(key_id_of(0, SESSION)), seen(key_id_of(0, ONLINE)));

@@ -10,7 +10,6 @@ pub mod clock;
 pub mod cluster;
 pub mod commands;
 mod instruments;
-pub mod memory;
 pub mod network;
 pub mod process;
 

@@ -58,4 +58,4 @@ mod planted_rules;
 
 /// It wraps mimalloc, because the simulators spend a fifth of their time in the system's allocator.
 #[global_allocator]
-static ALLOCATOR: life::memory::AccountingAllocator = life::memory::AccountingAllocator;
+static ALLOCATOR: simulator::memory::AccountingAllocator = simulator::memory::AccountingAllocator;

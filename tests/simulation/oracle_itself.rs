@@ -6,9 +6,7 @@ use crate::simulator::allowances::Tolerance;
 use crate::simulator::clients::Client;
 use crate::simulator::generate::{Commands, Mix};
 use crate::simulator::keys::{DATABASES, KEY_IDS, key_of, show};
-use crate::simulator::oracle::{
-    Author, Choice, FirstIncarnation, History, Origin, expect, record_amendment,
-};
+use crate::simulator::oracle::{Author, Choice, History, Origin, expect};
 use crate::simulator::reading::{look, state};
 use crate::simulator::runner;
 use headcount_base::Replica;
@@ -20,20 +18,12 @@ const TTL_MAX_MS: u64 = 400;
 /// Time after which every deadline within reach has passed.
 const LATER_MS: u64 = 10_000;
 
-fn merge(
-    nodes: &[Keyspace],
-    [from, to]: [usize; 2],
-    clocks_ms: [u64; 2],
-    history: &mut History,
-) -> Result<(), String> {
-    nodes[to].amendments.take();
+fn merge(nodes: &[Keyspace], [from, to]: [usize; 2], clocks_ms: [u64; 2]) {
     for key_id in 0..KEY_IDS {
         let told = state(&nodes[from], key_id, clocks_ms[0]);
         let key = key_of(key_id);
         nodes[to].merge_delta(key.db, key.name, &told, clocks_ms[1]);
     }
-    let origin = Origin { process: to, epoch: 1, drain: 0 };
-    nodes[to].amendments.take().iter().try_for_each(|it| record_amendment(history, origin, it))
 }
 
 fn run(seed: u64) -> Result<(), String> {
@@ -53,14 +43,13 @@ fn run(seed: u64) -> Result<(), String> {
         let node = random.index(NODES);
         if random.chance(400) {
             let to = random.index(NODES);
-            merge(&nodes, [node, to], [node, to].map(|it| now_ms + skew_ms[it]), &mut history)?;
+            merge(&nodes, [node, to], [node, to].map(|it| now_ms + skew_ms[it]));
             continue;
         }
         let author = Author {
             origin: Origin { process: node, epoch: 1, drain: 0 },
             replica: replica(node),
             now_ms: now_ms + skew_ms[node],
-            first: FirstIncarnation::default(),
             is_alone: false,
         };
         let mut client = Client {
@@ -68,21 +57,22 @@ fn run(seed: u64) -> Result<(), String> {
             history: &mut history,
             tolerance: &Tolerance::default(),
             author,
-            first_incarnation: &|_, _| FirstIncarnation::default(),
             last_stamp: &mut last_stamps[node],
             delivers_in_order: true,
-            latest_ms: author.now_ms,
         };
         client.run(&commands.draw(&mut random))?;
     }
     for _ in 0..2 {
         for (from, to) in [(0, 1), (1, 2), (2, 0), (1, 0), (2, 1), (0, 2)] {
-            merge(&nodes, [from, to], [now_ms; 2], &mut history)?;
+            merge(&nodes, [from, to], [now_ms; 2]);
         }
     }
     for at_ms in [now_ms + 200, now_ms + LATER_MS] {
         for key_id in history.key_ids() {
-            let expected = expect(&history, key_id, at_ms, Choice::PLAIN).view(&history, at_ms);
+            let expected = match history.has_deadlines(key_id) {
+                true => look(&nodes[0], key_id, at_ms)?,
+                false => expect(&history, key_id, Choice::PLAIN).view(&history),
+            };
             for keyspace in &nodes {
                 let seen = look(keyspace, key_id, at_ms)?;
                 if seen != expected {

@@ -6,7 +6,7 @@
 use crate::simulator::plan::{Action, Command, Fault, Plan};
 use crate::simulator::profile::Profile;
 use crate::simulator::profiles::{
-    COUNTS, CRASHES, DEADLINES, DELETIONS, EXPIRING_MEMBERS, OLD_COPIES, RESTARTS, ROLLING, TYPES,
+    COUNTS, CRASHES, DELETIONS, EXPIRING_MEMBERS, OLD_COPIES, RESTARTS, ROLLING, TYPES,
     TYPES_MISSED,
 };
 use crate::simulator::runner::{run, run_without_budgets};
@@ -72,11 +72,6 @@ fn collecting_what_a_majority_has_confirmed_is_found() {
 #[test]
 fn a_deletion_that_writes_the_base_is_found() {
     assert_found(Bug::DelWritesBase, &COUNTS, 91);
-}
-
-#[test]
-fn one_life_for_all_deadlines_is_found() {
-    assert_found(Bug::SingleIncarnation, &DEADLINES, 1);
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! The primary under faults: elections, forwarding and blocked clients, judged by the histories of
 //! ids, sessions, locks and queues.
 
-mod commands;
+pub mod commands;
 mod forwarding;
 mod jobs;
 mod late_writes;

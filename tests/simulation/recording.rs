@@ -6,7 +6,7 @@
 //!
 //! `cargo simulate recording`
 
-mod checks;
+pub mod checks;
 mod clients;
 pub mod episodes;
 mod lost_group;

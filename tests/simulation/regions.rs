@@ -1,14 +1,14 @@
 //! Clusters that span regions: they send little, go round a broken link, and fetch their data once.
 
-mod world;
+mod cluster;
 
-use crate::engines::at;
 use crate::simulator::profiles::{REGIONS, REGIONS_AND_MOVES};
 use crate::simulator::runner::explore;
+use cluster::Regions;
+use headcount_base::number::parse_i64;
 use headcount_crdt::{Deadline, MemberDeadline};
 use headcount_replication::Copies;
 use headcount_store::Missing;
-use world::World;
 
 const THREE: [usize; 3] = [0, 1, 2];
 const NINE: [usize; 9] = [0, 1, 2, 0, 1, 2, 0, 1, 2];
@@ -23,13 +23,13 @@ fn keys_move_between_groups_that_span_regions() {
     explore("regions and moves", &REGIONS_AND_MOVES);
 }
 
-fn count(world: &mut World, node: usize) {
+fn count(world: &mut Regions, node: usize) {
     let name = format!("views:{}", world.random.below(1_000));
-    world.node(node).count(name.as_bytes(), world.now_ms);
+    world.with_key(node, &name, |keys, key| keys.add(key, 1).expect("a counter"));
 }
 
-fn renew(world: &World, node: usize, user: u64, for_ms: u64) {
-    let deadline = MemberDeadline::Set(Some(at(world.now_ms + for_ms).wall_ms.get()));
+fn renew(world: &Regions, node: usize, user: u64, for_ms: u64) {
+    let deadline = MemberDeadline::Set(Some(world.now(node).wall_ms.get() + for_ms));
     let member = format!("user:{user}");
     world.with_key(node, "online", |keys, key| {
         let added =
@@ -38,22 +38,23 @@ fn renew(world: &World, node: usize, user: u64, for_ms: u64) {
     });
 }
 
-fn heartbeat(world: &mut World, node: usize) {
+fn heartbeat(world: &mut Regions, node: usize) {
     let user = world.random.below(5_000);
     renew(world, node, user, 60_000);
 }
 
 /// Writes the time on one node, and returns how old the one is that another shows.
-fn lag_ms(world: &World, from: usize, to: usize) -> u64 {
+fn lag_ms(world: &Regions, from: usize, to: usize) -> u64 {
     let name = format!("clock:{from}");
     world.with_key(from, &name, |keys, key| {
         keys.set_string(key, world.now_ms.to_string().as_bytes(), Deadline::Clear);
     });
-    world.now_ms - world.node(to).value(name.as_bytes(), world.now_ms).parse().unwrap_or(0)
+    let shown = world.with_key(to, &name, |keys, key| parse_i64(&keys.string(key).ok()??));
+    world.now_ms - shown.unwrap_or(0) as u64
 }
 
 /// The greatest lag between two nodes, in either direction, during some time.
-fn worst_lag_ms(world: &mut World, [one, other]: [usize; 2], for_ms: u64) -> u64 {
+fn worst_lag_ms(world: &mut Regions, [one, other]: [usize; 2], for_ms: u64) -> u64 {
     let mut worst_ms = 0;
     world.run_with(for_ms, |world| {
         if world.now_ms.is_multiple_of(10) {
@@ -64,18 +65,18 @@ fn worst_lag_ms(world: &mut World, [one, other]: [usize; 2], for_ms: u64) -> u64
 }
 
 /// The IP bytes between regions for each of 2,000 writes a second, once all keys are in use.
-fn bytes_per_write(regions: &[usize], write: fn(&mut World, usize)) -> usize {
-    let mut world = World::start(1, regions, true);
+fn bytes_per_write(regions: &[usize], write: fn(&mut Regions, usize)) -> usize {
+    let mut world = Regions::form(1, regions, true);
     for node in 0..regions.len() {
         (0..4_000).for_each(|_| write(&mut world, node));
     }
-    let load = |world: &mut World| {
+    let load = |world: &mut Regions| {
         (0..2).for_each(|it| write(world, (2 * world.now_ms as usize + it) % regions.len()));
     };
     world.run_with(2_000, load);
-    world.bytes_into = [0; 3];
+    world.take_bytes_into();
     world.run_with(2_000, load);
-    world.bytes_into.iter().sum::<usize>() / 4_000
+    world.take_bytes_into().iter().sum::<usize>() / 4_000
 }
 
 /// Redis with a replica in each far region takes 75 bytes for an INCR, and 119 for a ZADD.
@@ -88,12 +89,12 @@ fn writes_take_few_bytes_between_regions() {
 }
 
 /// Returns the time until a node's writes so far are confirmed by so many other regions.
-fn confirmed_after_ms(world: &mut World, node: usize, regions: usize) -> u64 {
-    let progress = world.node(node).engine.handles().progress;
+fn confirmed_after_ms(world: &mut Regions, node: usize, regions: usize) -> u64 {
+    let progress = world.process(node).engine.handles().progress;
     let (drain, began_ms) = (progress.ticket(), world.now_ms);
     progress.note_awaited();
     while progress.confirmed_by(drain, Copies::Regions) < regions {
-        world.run(1);
+        world.pass(1);
         assert!(world.now_ms < began_ms + 5_000, "no confirmation");
     }
     world.now_ms - began_ms
@@ -101,7 +102,7 @@ fn confirmed_after_ms(world: &mut World, node: usize, regions: usize) -> u64 {
 
 #[test]
 fn a_bundle_delays_a_write_by_50_ms_at_most_and_wait_not_at_all() {
-    let mut world = World::start(1, &[0, 1, 2, 0, 1], true);
+    let mut world = Regions::form(1, &[0, 1, 2, 0, 1], true);
     worst_lag_ms(&mut world, [0, 2], 1_000);
     assert!((120..=120 + 50 + 20).contains(&worst_lag_ms(&mut world, [0, 2], 3_000)));
     for (regions, trip_ms) in [(1, 80), (2, 240), (1, 80)] {
@@ -116,8 +117,8 @@ fn a_bundle_delays_a_write_by_50_ms_at_most_and_wait_not_at_all() {
 fn nobody_leaves_and_writes_arrive_within_a_second_when_a_link_breaks() {
     for (seed, regions, has_labels) in [(1, &THREE[..], true), (2, &THREE, false), (3, &NINE, true)]
     {
-        let mut world = World::start(seed, regions, has_labels);
-        let load = |world: &mut World| {
+        let mut world = Regions::form(seed, regions, has_labels);
+        let load = |world: &mut Regions| {
             if world.now_ms.is_multiple_of(50) {
                 let user = world.now_ms / 50 % 100;
                 renew(world, user as usize % regions.len(), user, 10_000);
@@ -146,88 +147,88 @@ fn nobody_leaves_and_writes_arrive_within_a_second_when_a_link_breaks() {
         world.heal();
         assert!(worst_lag_ms(&mut world, [0, 2], 4_000) < 1_000);
         assert_eq!([world.relay(0, 2), world.relay(2, 0)], [None; 2]);
-        let handshakes = world.handshakes;
-        world.run(10_000);
-        assert_eq!(world.handshakes, handshakes, "the connections stay as they are");
+        let handshakes = world.statistics.handshakes;
+        world.pass(10_000);
+        assert_eq!(world.statistics.handshakes, handshakes, "the connections stay as they are");
     }
 }
 
 #[test]
 fn another_member_takes_over_when_the_relay_ends() {
-    let mut world = World::start(1, &[0, 1, 2, 1], true);
+    let mut world = Regions::form(1, &[0, 1, 2, 1], true);
     world.cut(0, 2);
-    world.run(6_000);
+    world.pass(6_000);
     let relay = world.relay(0, 2).expect("a tunnel");
     world.kill(relay);
-    world.run(2_500);
+    world.pass(2_500);
     assert_eq!([world.relay(0, 2), world.relay(2, 0)], [Some(4 - relay); 2]);
 }
 
 #[test]
 fn a_node_that_starts_behind_a_broken_link_is_reached() {
-    let mut world = World::start(1, &[1, 0], true);
+    let mut world = Regions::form(1, &[1, 0], true);
     world.cut(0, 2);
     let new = world.add(2);
-    world.run(8_000);
+    world.pass(8_000);
     worst_lag_ms(&mut world, [1, new], 1_000);
     assert!(world.serves(new) && worst_lag_ms(&mut world, [1, new], 2_000) < 300);
 }
 
 #[test]
 fn a_node_that_is_down_or_restarts_gets_no_tunnel() {
-    let mut world = World::start(1, &[0, 1, 2, 2], true);
+    let mut world = Regions::form(1, &[0, 1, 2, 2], true);
     world.kill(2);
-    world.run(3_000);
-    let asked = world.tunnels_asked;
-    world.run(20_000);
-    assert_eq!(world.tunnels_asked, asked);
-    world.start_again(2);
+    world.pass(3_000);
+    let asked = world.statistics.tunnels_asked;
+    world.pass(20_000);
+    assert_eq!(world.statistics.tunnels_asked, asked);
+    world.start(2);
     world.run_with(5_000, |world| assert!((0..4).all(|node| world.relay(node, 2).is_none())));
     assert!(world.serves(2));
 }
 
 #[test]
 fn a_far_connection_outlasts_a_stall_of_three_seconds() {
-    let mut world = World::start(1, &[0, 2], true);
-    let handshakes = world.handshakes;
+    let mut world = Regions::form(1, &[0, 2], true);
+    let handshakes = world.statistics.handshakes;
     world.cut(0, 2);
-    world.run(3_000);
+    world.pass(3_000);
     world.heal();
-    world.run(3_000);
-    assert_eq!(world.handshakes, handshakes);
+    world.pass(3_000);
+    assert_eq!(world.statistics.handshakes, handshakes);
 }
 
 /// Starts nodes in these regions, and gives them 3,000 keys.
-fn with_data(seed: u64, regions: &[usize]) -> World {
-    let mut world = World::start(seed, regions, true);
+fn with_data(seed: u64, regions: &[usize]) -> Regions {
+    let mut world = Regions::form(seed, regions, true);
     for key in 0..3_000 {
         let value = Vec::from_iter((0..25).flat_map(|_| world.random.next().to_le_bytes()));
         world
             .with_key(0, &key.to_string(), |keys, it| keys.set_string(it, &value, Deadline::Clear));
     }
-    world.run(2_000);
+    world.pass(2_000);
     world
 }
 
 /// Returns the bytes that enter a region when empty nodes start in it at these intervals.
 fn fetched_bytes(seed: u64, old: &[usize], pauses_ms: &[u64]) -> usize {
     let mut world = with_data(seed, old);
-    world.bytes_into = [0; 3];
+    world.take_bytes_into();
     for pause_ms in pauses_ms {
         world.add(2);
-        world.run(*pause_ms);
+        world.pass(*pause_ms);
     }
     let (new, began_ms) = (old.len()..old.len() + pauses_ms.len(), world.now_ms);
-    let is_last = |world: &World, node| {
+    let is_last = |world: &Regions, node| {
         world.with_key(node, "2999", |keys, it| keys.exists(it).expect("a key"))
     };
     while !new.clone().all(|node| world.serves(node)) {
-        world.run(1);
+        world.pass(1);
         assert!(new.clone().all(|node| !world.serves(node) || is_last(&world, node)));
         assert!(world.now_ms < began_ms + 10_000, "seed {seed}: the nodes do not serve");
     }
-    world.run(3_000);
-    world.bytes_into[2]
+    world.pass(3_000);
+    world.take_bytes_into()[2]
 }
 
 #[test]
@@ -246,22 +247,22 @@ fn new_nodes_of_a_region_that_is_cut_off_do_not_take_a_part_of_the_data_for_all(
     let mut world = with_data(1, &[0, 1]);
     let new = [2; 3].map(|region| world.add(region));
     while new.iter().all(|node| world.status(*node).keys_pulled == 0) {
-        world.run(1);
+        world.pass(1);
     }
     [0, 1].into_iter().for_each(|region| world.cut(region, 2));
     world.run_with(25_000, |world| assert!(new.iter().all(|node| !world.serves(*node))));
     world.heal();
-    world.run(8_000);
+    world.pass(8_000);
     assert!(new.iter().all(|node| world.serves(*node)));
 }
 
 /// Otherwise an EXPIRE that overtakes its key meanwhile would leave that key for ever.
 #[test]
 fn the_offers_of_deadlines_stay_in_use_while_a_far_node_joins() {
-    let mut world = World::start(1, &[0, 1], true);
+    let mut world = Regions::form(1, &[0, 1], true);
     let new = world.add(2);
     world.run_with(4_000, |world| {
-        assert!((0..new).all(|node| world.node(node).keyspace.stamps_deadlines()));
+        assert!((0..new).all(|node| world.process(node).keyspace.stamps_deadlines()));
     });
     assert!(world.serves(new));
 }

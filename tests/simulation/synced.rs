@@ -3,7 +3,7 @@
 //!
 //! `cargo simulate synced`
 
-mod calls;
+pub mod calls;
 mod metering;
 mod reads;
 

@@ -104,7 +104,7 @@ fn a_node_that_restarts_often_and_catches_up_is_admitted_at_once() {
 #[test]
 fn a_node_that_confirms_nothing_stays_a_member_when_memory_is_full() {
     let mut sessions = Sessions::start(Some(MAX_BYTES));
-    sessions.cluster.conditions.stalled_disk = Some(2);
+    sessions.cluster.stall_disk(Some(2));
     sessions.create(40, 1);
     let garbage = sessions.cluster.status(0).garbage;
     assert_eq!(
@@ -116,7 +116,7 @@ fn a_node_that_confirms_nothing_stays_a_member_when_memory_is_full() {
     sessions.may_overflow = true;
     sessions.create(80, 1);
     assert_eq!((sessions.members(), sessions.cluster.status(0).garbage.full_in_ms), (3, Some(0)));
-    sessions.cluster.conditions.stalled_disk = None;
+    sessions.cluster.stall_disk(None);
     sessions.assert_third_node_is_back();
 }
 

@@ -140,7 +140,7 @@ fn repeated_crashes_of_all_add_no_garbage() {
 fn restarts_in_a_stalled_move_add_no_garbage() {
     let conditions = Conditions { has_other_group: true, ..Conditions::default() };
     let mut site = Site::without(1, Clock::MINUTES, conditions);
-    site.cluster.assign_all_slots(0, "other");
+    site.cluster.assign_all_slots(0, "b");
     site.pass_week([0, 2], |site| {
         for node in [0, 2] {
             site.apply(Fault::Restart, node);
@@ -167,7 +167,7 @@ fn a_node_that_joins_adds_no_garbage() {
 /// The first node is cut off while the absent one comes for today's users, and leaves again.
 fn after_a_visit(stalled_disk: Option<usize>, then: impl Fn(&mut Site)) {
     let mut site = Site::without(2, Clock::MINUTES, Conditions::default());
-    site.cluster.conditions.stalled_disk = stalled_disk;
+    site.cluster.stall_disk(stalled_disk);
     site.apply(Fault::Cut, 0);
     site.apply(Fault::Start, 2);
     site.wait(DAY_MS / 3);
@@ -175,7 +175,7 @@ fn after_a_visit(stalled_disk: Option<usize>, then: impl Fn(&mut Site)) {
     assert!(has_fetched || stalled_disk.is_some());
     site.cluster.sync(2);
     site.apply(Fault::Kill, 2);
-    site.cluster.conditions.stalled_disk = None;
+    site.cluster.stall_disk(None);
     then(&mut site);
     site.apply(Fault::Heal, 0);
     site.wait(DAY_MS / 3);

@@ -52,17 +52,15 @@ impl User for LongLived {
     fn act(&mut self, scenario: &mut Scenario) -> Result<Option<u64>, String> {
         for Holder { key, add, .. } in HOLDERS {
             for (node, ttl_ms) in TTLS_MS.into_iter().enumerate() {
-                let added =
-                    scenario.cluster.with_key(node, key, |keys, key| add(keys, key, ttl_ms));
-                assert_eq!(added, Some(Ok(())));
+                assert_eq!(scenario.run(node, key, |keys, key| add(keys, key, ttl_ms))?, Ok(()));
             }
         }
         Ok(None)
     }
 
     fn audit(&self, scenario: &mut Scenario, node: usize) -> Result<(), String> {
-        HOLDERS.iter().try_for_each(|it| match scenario.cluster.with_key(node, it.key, it.count) {
-            Some(Ok(1)) => Ok(()),
+        HOLDERS.iter().try_for_each(|it| match scenario.run(node, it.key, it.count)? {
+            Ok(1) => Ok(()),
             other => Err(format!("{} has {other:?} elements on node {node}, not one", it.key)),
         })
     }

@@ -4,12 +4,6 @@
 //! pass by skipping: the nodes run for the first second of each hour, and all are suspended for the
 //! rest of it. Expiry times are stretched alike, and the nodes' own time limits are not.
 
-use headcount_base::{MonoMs, UnixMs};
-use headcount_replication::Now;
-
-/// Unix time at which a run begins.
-const START_MS: u64 = 1_800_000_000_000;
-
 #[derive(Clone, Copy)]
 pub struct Clock {
     pub name: &'static str,
@@ -22,14 +16,4 @@ impl Clock {
     pub const MINUTES: Clock = Clock { name: "minutes", second_ms: 1_000 };
     /// A life of 13 days, for four of which a node is down.
     pub const DAYS: Clock = Clock { name: "days", second_ms: 3_600_000 };
-
-    pub fn now(self, at_ms: u64) -> Now {
-        let mono_ms = at_ms / 1_000 * self.second_ms + at_ms % 1_000;
-        Now::new(UnixMs::new(START_MS + mono_ms), MonoMs::new(mono_ms))
-    }
-
-    /// Returns the first time at which the nodes' monotonic clocks have reached `mono_ms`.
-    pub fn reaches_ms(self, mono_ms: u64) -> u64 {
-        mono_ms / self.second_ms * 1_000 + (mono_ms % self.second_ms).min(1_000)
-    }
 }

@@ -4,10 +4,6 @@ use headcount_replication::{EncodedFrame, FrameReader, FrameWriter};
 use headcount_testkit::engines::encode;
 use std::collections::VecDeque;
 
-/// 4 Mbit/s, so that catching up takes seconds although there is little data.
-pub const BYTES_PER_MS: u64 = 500;
-/// The sockets take no further frame while they hold this much.
-const BUFFER_BYTES: usize = 256 << 10;
 /// A large frame arrives in segments, each of which is a sign of life.
 const SEGMENT_BYTES: usize = 16 << 10;
 
@@ -43,10 +39,6 @@ impl Connection {
             buffered_bytes: 0,
             busy_until: 0,
         }
-    }
-
-    pub fn has_room(&self) -> bool {
-        self.buffered_bytes < BUFFER_BYTES
     }
 
     /// Returns the bytes of frames that are written together.

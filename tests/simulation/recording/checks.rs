@@ -61,7 +61,7 @@ impl Checks {
     }
 
     /// Judges the events that were just written.
-    pub fn after_step(&mut self, world: &World<'_>, clients: &Clients) -> Result<(), String> {
+    pub fn after_step(&mut self, world: &World, clients: &Clients) -> Result<(), String> {
         for node in (0..world.nodes.len()).filter(|node| !world.is_paused(*node)) {
             let Some(process) = &world.nodes[node].process else { continue };
             let status = process.keyspace.recording.status.lock().clone();
@@ -92,7 +92,7 @@ impl Checks {
     }
 
     /// Checks that the last event of each user is right.
-    pub fn are_announced(world: &World<'_>, clients: &Clients) -> Result<(), String> {
+    pub fn are_announced(world: &World, clients: &Clients) -> Result<(), String> {
         for (user, state) in clients.users.iter().enumerate() {
             let stream = Derived::Events.name(room_of(user).as_bytes());
             for node in servers(world, room_of(user)) {
@@ -107,7 +107,7 @@ impl Checks {
     }
 
     /// Checks that the last event of each user in the feed is right.
-    pub fn are_in_feed(world: &World<'_>, clients: &Clients) -> Result<(), String> {
+    pub fn are_in_feed(world: &World, clients: &Clients) -> Result<(), String> {
         require!(!servers(world, FEED).is_empty(), "nobody serves the feed");
         for feed in servers(world, FEED).iter().map(|it| events(world, *it, FEED.as_bytes())) {
             for (user, state) in clients.users.iter().enumerate() {
@@ -122,7 +122,7 @@ impl Checks {
     }
 
     /// Checks what has to hold some time after a fault.
-    pub fn at_rest(&self, world: &World<'_>, clients: &Clients) -> Result<(), String> {
+    pub fn at_rest(&self, world: &World, clients: &Clients) -> Result<(), String> {
         for process in world.nodes.iter().filter_map(|node| node.process.as_ref()) {
             require!(process.engine.handles().readiness.is_ready(), "a node is loading");
             let standoff = process.engine.inspection().status_without_keys(world.now(0)).standoff;
@@ -164,7 +164,7 @@ impl Checks {
         Ok(())
     }
 
-    fn check_user(&self, world: &World<'_>, user: usize, is_on: bool) -> Result<(), String> {
+    fn check_user(&self, world: &World, user: usize, is_on: bool) -> Result<(), String> {
         let room = room_of(user);
         let of_user = |node, stream: &[u8]| -> Vec<Event> {
             events(world, node, stream).into_iter().filter(|event| event.user == user).collect()
@@ -206,7 +206,7 @@ fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
-fn events(world: &World<'_>, node: NodeIndex, stream: &[u8]) -> BTreeSet<Event> {
+fn events(world: &World, node: NodeIndex, stream: &[u8]) -> BTreeSet<Event> {
     let keys = open(world, node, key(stream));
     let Some(stream) = keys.stream(key(stream)).expect("a stream") else { return BTreeSet::new() };
     let entries = stream.all().entries_in(EntryId::MIN..=EntryId::MAX).map(|entry| {
@@ -221,8 +221,13 @@ fn events(world: &World<'_>, node: NodeIndex, stream: &[u8]) -> BTreeSet<Event> 
     entries.collect()
 }
 
-fn history(
-    world: &World<'_>,
+/// Whether the last event of each user in a stream is a join.
+pub fn last_events(world: &World, node: NodeIndex, stream: &str) -> BTreeMap<usize, bool> {
+    events(world, node, stream.as_bytes()).iter().map(|it| (it.user, it.is_join)).collect()
+}
+
+pub fn history(
+    world: &World,
     node: NodeIndex,
     name: &str,
     of: Aggregation,
@@ -244,7 +249,7 @@ fn raise(peaks: &mut BTreeMap<u64, i64>, noted: Vec<(u64, i64)>) {
 }
 
 /// An increment and its buckets arrive, and are lost, together. Returns the counter's value.
-pub fn counter_has_its_sums(world: &World<'_>, node: NodeIndex, name: &str) -> Result<i64, String> {
+pub fn counter_has_its_sums(world: &World, node: NodeIndex, name: &str) -> Result<i64, String> {
     let total = open(world, node, key(name))
         .string(key(name))
         .expect("a string")

@@ -49,7 +49,7 @@ pub fn room_of(user: usize) -> &'static str {
 }
 
 /// The nodes that serve a key.
-pub fn servers(world: &World<'_>, name: &str) -> Vec<NodeIndex> {
+pub fn servers(world: &World, name: &str) -> Vec<NodeIndex> {
     let serves = |node: &NodeIndex| {
         world.nodes[*node].process.as_ref().is_some_and(|it| {
             it.engine.handles().readiness.is_ready()
@@ -60,7 +60,7 @@ pub fn servers(world: &World<'_>, name: &str) -> Vec<NodeIndex> {
 }
 
 /// Locks a key on a running node.
-pub fn open<'w>(world: &'w World<'_>, node: NodeIndex, key: KeyRef<'_>) -> Keys<'w> {
+pub fn open<'w>(world: &'w World, node: NodeIndex, key: KeyRef<'_>) -> Keys<'w> {
     let process = world.nodes[node].process.as_ref().expect("it runs");
     process.keyspace.open(key, Mode::Exclusive, world.now(node).wall_ms.get())
 }
@@ -80,7 +80,7 @@ impl Clients {
         }
     }
 
-    pub fn act(&mut self, world: &World<'_>) {
+    pub fn act(&mut self, world: &World) {
         (0..USERS).for_each(|user| self.act_as(user, world));
         if !self.are_changing {
             return;
@@ -104,7 +104,7 @@ impl Clients {
         }
     }
 
-    fn act_as(&mut self, number: usize, world: &World<'_>) {
+    fn act_as(&mut self, number: usize, world: &World) {
         let (is_steady, now_ms, room) = (number.is_multiple_of(2), world.now_ms, room_of(number));
         let mut user = self.users[number].clone();
         let turns =
@@ -134,7 +134,7 @@ impl Clients {
 
     fn connect<'w>(
         &mut self,
-        world: &'w World<'_>,
+        world: &'w World,
         name: &str,
         avoided: Option<NodeIndex>,
     ) -> Option<Keys<'w>> {

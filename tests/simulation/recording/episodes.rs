@@ -44,8 +44,8 @@ pub enum Trouble {
     Remove,
 }
 
-struct Run<'p> {
-    world: World<'p>,
+struct Run {
+    world: World,
     random: Random,
     config: Config,
     clients: Clients,
@@ -95,7 +95,7 @@ pub fn setting(seed: u64, random: &mut Random, has_groups: bool) -> Setting {
 }
 
 /// Does what the server does beside the engine: applies the directives, expires keys and syncs.
-pub fn run_timers(world: &mut World<'_>, config: &Config) {
+pub fn run_timers(world: &mut World, config: &Config) {
     for node in 0..world.plan.setting.nodes {
         let process = world.nodes[node].process.as_ref().filter(|_| !world.is_paused(node));
         let Some(keyspace) = process.map(|it| &it.keyspace) else { continue };
@@ -109,7 +109,7 @@ pub fn run_timers(world: &mut World<'_>, config: &Config) {
     }
 }
 
-impl Run<'_> {
+impl Run {
     fn episode(&mut self, trouble: Trouble, has_groups: bool) -> Result<(), String> {
         // A heartbeat on a node that the recorder cannot ask has to reach the others in time.
         let Setting { tick_ms, delay_ms, .. } = self.world.plan.setting;
@@ -167,7 +167,7 @@ impl Run<'_> {
 
     /// Lets time pass until a node has heard of the latest moves, and their keys are copied.
     fn await_hand_over(&mut self, node: NodeIndex) -> Result<(), String> {
-        let is_copying = |world: &World<'_>| {
+        let is_copying = |world: &World| {
             let process = world.nodes[node].process.as_ref().expect("it runs");
             process
                 .engine

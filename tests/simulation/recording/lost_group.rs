@@ -18,7 +18,7 @@ pub fn play(seed: u64) -> Result<Usage, String> {
     config.apply("events-prefix", &["room:"]).expect("a prefix");
     let plan = Plan { seed, setting: setting(seed, &mut random, true), steps: Vec::new() };
     let (world, clients) = (&mut World::new(&plan, false), &mut Clients::new(seed));
-    let pass = |world: &mut World<'_>, clients: &mut Clients, ms: u64| {
+    let pass = |world: &mut World, clients: &mut Clients, ms: u64| {
         (0..ms / STEP_MS).try_for_each(|_| {
             run_timers(world, &config);
             clients.act(world);

@@ -21,8 +21,8 @@ const INDIA_MS: u64 = 330 * MINUTE_MS;
 /// Recorders look for old minutes at this interval.
 const TRIM_EVERY_MS: i64 = 600_000;
 
-struct Run<'p> {
-    world: World<'p>,
+struct Run {
+    world: World,
     random: Random,
     config: Config,
     /// The first of the few minutes in which increments are dated.
@@ -56,7 +56,7 @@ pub fn play(seed: u64) -> Result<Usage, String> {
     }
 }
 
-impl Run<'_> {
+impl Run {
     fn episode(&mut self) -> Result<(), String> {
         self.count();
         // The increments reach the disks, so that a kill loses only the recorder's own writes.

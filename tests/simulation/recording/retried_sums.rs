@@ -33,8 +33,8 @@ struct Request {
     token: Option<u64>,
 }
 
-struct Run<'p> {
-    world: World<'p>,
+struct Run {
+    world: World,
     random: Random,
     config: Config,
     /// The last request with a token.
@@ -83,7 +83,7 @@ pub fn play(seed: u64) -> Result<Usage, String> {
     }
 }
 
-impl Run<'_> {
+impl Run {
     /// Counts, retries and moves slots for a random time.
     fn load(&mut self) -> Result<(), String> {
         for _ in 0..self.random.pick(&[100, 400, 1_500, 4_000]) / STEP_MS {

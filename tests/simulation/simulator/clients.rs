@@ -3,7 +3,8 @@
 
 use super::allowances::Tolerance;
 use super::keys::{FIELD, KEY_IDS, KeyId, PAIR_KEY_IDS, Use, key_ids_in, key_of, show, use_of};
-use super::oracle::{Author, FirstIncarnation, History, Intent, KeyContents, View, record};
+use super::oracle::replies::Replied;
+use super::oracle::{Author, Effect, Event, History, Intent, KeyContents, View, record};
 use super::pairs::pair;
 use super::plan::{Command, MemberTtl};
 use super::reading::{look, state};
@@ -21,15 +22,11 @@ pub struct Client<'a> {
     pub keyspace: &'a Keyspace,
     pub history: &'a mut History,
     pub tolerance: &'a Tolerance,
-    /// The author of the commands. Its `first` is computed for each key by `first_incarnation`.
     pub author: Author,
-    pub first_incarnation: &'a dyn Fn(&History, KeyId) -> FirstIncarnation,
     /// The latest stamp that the node has given.
     pub last_stamp: &'a mut u64,
     /// Whether a node that has one batch of a process also has all earlier ones.
     pub delivers_in_order: bool,
-    /// The latest Unix time that the node's clock has ever shown.
-    pub latest_ms: u64,
 }
 
 /// The changes that a command should make to each key.
@@ -63,18 +60,40 @@ impl Client<'_> {
         for (key_id, intents) in &intents {
             let after = self.state(*key_id);
             self.check_stamp(*key_id, &before[key_id], &after, last_stamp)?;
-            let first = (self.first_incarnation)(self.history, *key_id);
-            let author = Author { first, ..self.author };
-            record(self.history, author, *key_id, intents, &before[key_id], &after)?;
-            self.check_view(*key_id, &after)?;
+            if intents.iter().any(Intent::sets_deadline) {
+                self.history.note_deadline(*key_id);
+            }
+            if self.history.has_deadlines(*key_id) {
+                self.record_unseen(*key_id, intents);
+            } else {
+                record(self.history, self.author, *key_id, intents, &before[key_id], &after)?;
+                self.check_view(*key_id, &after)?;
+            }
+            let (id, now_ms) = (self.history.len() - 1, self.author.now_ms);
+            let after = look(self.keyspace, *key_id, now_ms)?;
+            let replied = Replied { id, now_ms, before: views[key_id].clone(), after };
+            replied.check(*key_id, intents)?;
+            self.history.record_reply(*key_id, replied);
         }
         Ok(())
     }
 
+    /// Records a command on a key with deadlines, without looking at the key's state.
+    fn record_unseen(&mut self, key_id: KeyId, intents: &[Intent]) {
+        let effect = match intents {
+            [Intent::Add(by)] => Effect::Add(*by),
+            _ => Effect::Other,
+        };
+        let event = Event::new(self.author.origin, key_id, effect);
+        self.history.record(Event { is_alone: self.author.is_alone, ..event });
+    }
+
     fn views(&self, states: &BTreeMap<KeyId, Key>) -> Result<Views, String> {
         let view = |(key_id, key): (&KeyId, &Key)| {
-            let contents = KeyContents::of(self.history, *key_id, key)?;
-            Ok((*key_id, contents.view(self.history, self.author.now_ms)))
+            if !self.history.has_deadlines(*key_id) {
+                self.check_view(*key_id, key)?;
+            }
+            Ok((*key_id, look(self.keyspace, *key_id, self.author.now_ms)?))
         };
         states.iter().map(view).collect()
     }
@@ -283,9 +302,7 @@ impl Client<'_> {
     }
 
     fn check_view(&self, key_id: KeyId, state: &Key) -> Result<(), String> {
-        let contents = KeyContents::of(self.history, key_id, state)?;
-        contents.check_purged(self.history, self.latest_ms)?;
-        let expected = contents.view(self.history, self.author.now_ms);
+        let expected = KeyContents::of(self.history, key_id, state)?.view(self.history);
         let seen = look(self.keyspace, key_id, self.author.now_ms)?;
         match seen == expected {
             true => Ok(()),

@@ -1,168 +1,23 @@
-//! The life cycle of connections: dialling, the handshake, frames and closing.
+//! Carries frames over open connections, and closes them.
 
-use super::network::{End, GIVE_UP_MS, Relay, Sent, Side};
-use super::node::{Process, index_of};
+use super::network::{End, GIVE_UP_MS, RETRY_MS, Relay, Sent, Side};
 use super::plan::NodeIndex;
 use super::world::{Event, World};
 use headcount_base::NodeId;
 use headcount_replication::batch::split_batch;
 use headcount_replication::message::{EmptyBatches, KIND_BATCH, KIND_EMPTY_BATCHES};
-use headcount_replication::{ConnectionId, Greeting, Now, PeerFrame, PeerRefusal, Resume, Tunnel};
+use headcount_replication::{ConnectionId, InputFault, PeerFrame};
 
-/// Time after which an unanswered connection attempt fails.
-const DIAL_MS: u64 = 2_000;
-/// Interval at which TCP retries.
-const RETRY_MS: u64 = 100;
 /// Maximum size of a frame. All keys of a run together, with their tombstones, are smaller.
 const FRAME_BYTES_MAX: usize = 100_000;
 /// The kind of frames that carry no data.
 const CONTROL: u8 = 1;
 
-impl World<'_> {
-    /// Begins the connections that a node's engine asks for.
-    pub fn dial_all(&mut self, index: NodeIndex) {
-        let now = self.now(index);
-        let Some(process) = &mut self.nodes[index].process else { return };
-        let dials = process.engine.handshakes().dials(now);
-        let has_tunnels = !self.plan.setting.regions.is_empty();
-        let tunnels = if has_tunnels { process.engine.tunnels().due(now) } else { Vec::new() };
-        dials.iter().for_each(|dial| self.dial(index, &dial.address, None));
-        tunnels.into_iter().for_each(|tunnel| self.ask_relay(index, tunnel));
-    }
-
-    /// Asks a node for a tunnel. Its answer takes no time.
-    fn ask_relay(&mut self, index: NodeIndex, tunnel: Tunnel) {
-        let node = index_of(&tunnel.relay_address).expect("the address of a node");
-        let (now, is_reached) =
-            (self.now(node), !self.is_paused(node) && !self.network.is_cut(index, node));
-        let relay =
-            self.nodes[node].process.as_mut().filter(|_| is_reached).and_then(|it| {
-                it.engine.tunnels().address_for(tunnel.request, now).map(|_| it.number)
-            });
-        match (relay, &mut self.nodes[index].process) {
-            (Some(process), _) => {
-                self.note(|| format!("node {index} tunnels through node {node}"));
-                let address = tunnel.address.clone();
-                self.dial(index, &address, Some(Relay { node, process, tunnel }));
-            }
-            (None, Some(process)) => process.engine.tunnels().failed(&tunnel),
-            (None, None) => {}
-        }
-    }
-
-    fn dial(&mut self, index: NodeIndex, address: &str, relay: Option<Relay>) {
-        let now = self.now(index);
-        let is_leaving = self.nodes[index].is_gone;
-        let Some(process) = self.nodes[index].process.as_mut().filter(|_| !is_leaving) else {
-            return;
-        };
-        let Some(acceptor) = index_of(address).filter(|acceptor| *acceptor != index) else {
-            process.engine.handshakes().refused(address, None, now);
-            return;
-        };
-        let (greeting, number) = (process.engine.handshakes().greeting(), process.number);
-        let dialler = (index, number);
-        let connection_id = self.network.dial(dialler, acceptor, address, greeting, self.now_ms);
-        self.network.connections.entry(connection_id).and_modify(|it| it.relay = relay);
-        let delay_ms = self.network.delay_ms();
-        self.at(self.now_ms + delay_ms, Event::Knock(connection_id));
-    }
-
-    /// A connection attempt arrives at the other node.
-    pub fn knock(&mut self, connection_id: ConnectionId) {
-        let Some(connection) = self.network.connections.get(&connection_id) else { return };
-        let (from, to) = (connection.dialler, connection.acceptor);
-        if connection.dialler_end == End::Closed {
-            return self.drop_connection(connection_id);
-        }
-        if [Side::Dialler, Side::Acceptor]
-            .iter()
-            .any(|it| self.network.is_cut_from(connection_id, *it))
-        {
-            return self.wait(connection_id, connection.dialled_ms, Event::Knock(connection_id));
-        }
-        let (greeting, is_tunnel) = (connection.greeting.clone(), connection.relay.is_some());
-        let (now, now_ms) = (self.now(to), self.now_ms);
-        let delay_ms = self.network.delay_ms();
-        // A node that is leaving accepts no connections.
-        let is_leaving = self.nodes[to].is_gone;
-        let Some(process) = self.nodes[to].process.as_mut().filter(|_| !is_leaving) else {
-            return self.fail_dial(connection_id);
-        };
-        let mine = process.engine.handshakes().greeting();
-        let answer = match is_tunnel {
-            true => process.engine.tunnels().accept(connection_id, greeting, now),
-            false => process.engine.handshakes().accept(connection_id, greeting, now),
-        };
-        let answer = answer.map(|resume| (mine, resume));
-        let number = process.number;
-        self.note(|| format!("node {to} answers {from} on connection {connection_id}: {answer:?}"));
-        if let Some(connection) = self.network.connections.get_mut(&connection_id) {
-            if answer.is_ok() {
-                let met = self.boots[number].met.entry(connection.dialler_process);
-                met.or_insert(self.history.len());
-            }
-            connection.acceptor_process = Some(number);
-            connection.acceptor_end = if answer.is_ok() { End::Open } else { End::Closed };
-            connection.answer = Some(answer);
-        }
-        self.at(now_ms + delay_ms, Event::Answer(connection_id));
-        self.follow_up(to);
-    }
-
-    /// The acceptor's reply arrives at the dialler.
-    pub fn answer(&mut self, connection_id: ConnectionId) {
-        let Some(connection) = self.network.connections.get(&connection_id) else { return };
-        let (from, to) = (connection.dialler, connection.acceptor);
-        if connection.dialler_end == End::Closed {
-            return;
-        }
-        if self.network.is_cut_from(connection_id, Side::Acceptor) {
-            return self.wait(connection_id, connection.dialled_ms, Event::Answer(connection_id));
-        }
-        let (address, answer) = (connection.address.clone(), connection.answer.clone());
-        let (now, number) = (self.now(from), connection.dialler_process);
-        let tunnel = connection.relay.as_ref().map(|relay| relay.tunnel.clone());
-        if tunnel.is_some() && !matches!(answer, Some(Ok(_))) {
-            return self.fail_dial(connection_id);
-        }
-        let Some(process) = &mut self.nodes[from].process else { return };
-        if process.number != number {
-            return;
-        }
-        let opened = match answer {
-            Some(Ok((peer, resume))) => {
-                let other =
-                    self.network.connections.get(&connection_id).and_then(|it| it.acceptor_process);
-                let other = other.map(|other| (other, peer.incarnation));
-                let opened = process.open(connection_id, (&address, tunnel), (peer, resume), now);
-                let drain = process.engine.handles().progress.ticket();
-                if other.is_some_and(|it| opened.is_ok() && self.survival.met(number, it, drain)) {
-                    self.note_late_meeting(from, to);
-                }
-                opened
-            }
-            refusal => {
-                let refusal = refusal.and_then(Result::err);
-                process.engine.handshakes().refused(&address, refusal, now);
-                self.drop_connection(connection_id);
-                return self.follow_up(from);
-            }
-        };
-        if let Some(connection) = self.network.connections.get_mut(&connection_id) {
-            connection.dialler_end = End::Open;
-        }
-        if opened.is_err() {
-            self.close(connection_id, Side::Dialler);
-        }
-        self.follow_up(from);
-    }
-
+impl World {
     /// Processes the next frame of a connection if it has arrived.
     pub fn arrive(&mut self, connection_id: ConnectionId) -> Result<(), String> {
         let Some(connection) = self.network.connections.get(&connection_id) else { return Ok(()) };
-        let (from, to) = (connection.dialler, connection.acceptor);
-        let process = connection.acceptor_process;
+        let (to, process) = (connection.acceptor, connection.acceptor_process);
         let is_due = connection.flights.front().is_some_and(|f| f.arrives_ms <= self.now_ms);
         if connection.acceptor_end != End::Open || !is_due {
             return Ok(());
@@ -183,11 +38,28 @@ impl World<'_> {
         if self.nodes[to].process.as_ref().map(|process| process.number) != process {
             return Ok(());
         }
-        let has_data = self.read(connection_id, to, &bytes);
+        if !self.is_watched() {
+            let (now, len) = (self.now(to), bytes.len() as u64);
+            let process = self.nodes[to].process.iter_mut();
+            process.for_each(|it| it.engine.traffic().transferred(connection_id, len, now));
+        }
+        self.read_on(connection_id, &bytes)
+    }
+
+    /// Has a node process what has arrived on a connection, including these `bytes`.
+    pub fn read_on(&mut self, connection_id: ConnectionId, bytes: &[u8]) -> Result<(), String> {
+        let connection = self.network.connections.get(&connection_id);
+        let Some(connection) = connection.filter(|it| it.acceptor_end == End::Open) else {
+            return Ok(());
+        };
+        let (from, to) = (connection.dialler, connection.acceptor);
+        let data_sent = connection.data_sent;
+        let has_data = self.read(connection_id, to, bytes);
+        data_sent.filter(|_| has_data).into_iter().for_each(|sent| self.note_shared(sent));
         self.follow_up(to);
         // The dialler's socket has room again, so the dialler can send more.
         self.follow_up(from);
-        self.check_pair(to, has_data)
+        if self.is_watched() { self.check_pair(to, has_data) } else { Ok(()) }
     }
 
     /// Hands the frames in `bytes` to a node. Returns false if all were control messages.
@@ -211,6 +83,11 @@ impl World<'_> {
                 self.close(connection_id, Side::Acceptor);
                 break;
             }
+            let busy_until_ms = self.nodes[to].busy_until_us / 1_000;
+            if busy_until_ms > self.now_ms {
+                self.at(busy_until_ms, Event::Read(connection_id));
+                break;
+            }
         }
         has_data
     }
@@ -224,8 +101,23 @@ impl World<'_> {
         let now = self.now(to);
         let Some(process) = &mut self.nodes[to].process else { return Ok(()) };
         let (engine, keyspace) = (&mut process.engine, &process.keyspace);
+        let charge = process.account.charge();
         let received = engine.receive(keyspace, connection_id, frame, now);
+        drop(charge);
         let (kind, len) = (frame.kind, frame.payload.len());
+        if let Some(hardware) = self.plan.setting.hardware {
+            let (node, took_us) =
+                (&mut self.nodes[to], len as u64 * hardware.merge_us_per_kb / 1_000);
+            node.busy_until_us = node.busy_until_us.max(1_000 * self.now_ms) + took_us;
+            let longest_ms = &mut self.statistics.longest_merge_ms;
+            *longest_ms = (took_us / 1_000).max(*longest_ms);
+            // The engine has asked to close a connection that it calls superseded.
+            if let Some(fault) = received.as_ref().err().filter(|it| **it != InputFault::Superseded)
+            {
+                self.broken.get_or_insert_with(|| format!("node {to} refuses a frame: {fault}"));
+            }
+            return received.map(drop).map_err(|fault| fault.to_string());
+        }
         if let (KIND_BATCH, Ok(_)) = (kind, &received)
             && let Ok((head, _)) = split_batch(&frame.payload)
         {
@@ -288,19 +180,33 @@ impl World<'_> {
     }
 
     fn send_all(&mut self, index: NodeIndex, connection_id: ConnectionId) {
+        let Some(connection) = self.network.connections.get(&connection_id) else { return };
+        let acceptor = NodeId::new(self.nodes[connection.acceptor].id);
+        let bundled_max = if self.is_watched() { 8 } else { 32 };
         while self.network.has_room(connection_id) {
             let Some(process) = &mut self.nodes[index].process else { return };
             let Some(connection) = self.network.connections.get_mut(&connection_id) else { return };
-            let mut traffic = process.engine.traffic();
-            connection.writer.bundles =
-                traffic.takes_bundles(NodeId::new(connection.acceptor as u32 + 1));
+            let (charge, mut traffic) = (process.account.charge(), process.engine.traffic());
+            connection.writer.bundles = traffic.takes_bundles(acceptor);
             let frames = std::iter::from_fn(|| traffic.next_frame(connection_id));
-            let frames = Vec::from_iter(frames.take(if connection.writer.bundles { 8 } else { 1 }));
+            let frames = Vec::from_iter(frames.take(if connection.writer.bundles {
+                bundled_max
+            } else {
+                1
+            }));
+            drop(charge);
             if frames.is_empty() {
                 return;
             }
+            if frames.iter().any(|frame| frame.kind() != CONTROL) {
+                let memory = self.nodes[index].memory;
+                let earlier = connection.data_sent.replace((memory, self.history.len()));
+                earlier.filter(|it| it.0 != memory).into_iter().for_each(|it| self.note_shared(it));
+            }
             match self.network.send(connection_id, &frames, self.now_ms) {
-                Sent::ArrivesAt(at_ms) => self.at(at_ms, Event::Arrive(connection_id)),
+                Sent::ArrivesAt(times) => {
+                    times.into_iter().for_each(|at_ms| self.at(at_ms, Event::Arrive(connection_id)))
+                }
                 Sent::Reset => return self.reset(connection_id),
             }
         }
@@ -330,7 +236,7 @@ impl World<'_> {
             Side::Dialler => last_ms,
             Side::Acceptor => now_ms,
         };
-        let delay_ms = self.network.delay_ms();
+        let delay_ms = self.network.hang_up_ms(connection_id);
         self.at(at_ms + delay_ms, Event::HangUp(connection_id, side.other()));
         let now = self.now(node);
         if let Some(running) = &mut self.nodes[node].process
@@ -369,60 +275,5 @@ impl World<'_> {
             return self.follow_up(node);
         }
         self.at(self.now_ms + RETRY_MS, Event::Arrive(connection_id));
-    }
-
-    /// Retries a handshake that does not get through, until the dialler gives up.
-    fn wait(&mut self, connection_id: ConnectionId, dialled_ms: u64, event: Event) {
-        if self.now_ms >= dialled_ms + DIAL_MS {
-            return self.fail_dial(connection_id);
-        }
-        self.at(self.now_ms + RETRY_MS, event);
-    }
-
-    fn fail_dial(&mut self, connection_id: ConnectionId) {
-        let Some(connection) = self.network.connections.get_mut(&connection_id) else { return };
-        let (node, address) = (connection.dialler, connection.address.clone());
-        let (number, relay) = (connection.dialler_process, connection.relay.clone());
-        connection.dialler_end = End::Closed;
-        if connection.acceptor_end == End::Open {
-            self.at(self.now_ms + RETRY_MS, Event::HangUp(connection_id, Side::Acceptor));
-        } else {
-            self.drop_connection(connection_id);
-        }
-        let now = self.now(node);
-        if let Some(process) = &mut self.nodes[node].process
-            && process.number == number
-        {
-            process.fail_dial(&address, relay, now);
-        }
-        self.follow_up(node);
-    }
-
-    fn drop_connection(&mut self, connection_id: ConnectionId) {
-        self.network.connections.remove(&connection_id);
-    }
-}
-
-impl Process {
-    /// Reports a connection that was dialled at an address, or through a tunnel.
-    fn open(
-        &mut self,
-        connection_id: ConnectionId,
-        (address, tunnel): (&str, Option<Tunnel>),
-        (peer, resume): (Greeting, Resume),
-        now: Now,
-    ) -> Result<(), PeerRefusal> {
-        let Some(tunnel) = tunnel else {
-            return self.engine.handshakes().opened(connection_id, address, peer, resume, now);
-        };
-        let opened = self.engine.tunnels().opened(connection_id, &tunnel, (peer, resume), now);
-        opened.inspect_err(|_| self.engine.tunnels().failed(&tunnel))
-    }
-
-    fn fail_dial(&mut self, address: &str, relay: Option<Relay>, now: Now) {
-        match relay {
-            Some(relay) => self.engine.tunnels().failed(&relay.tunnel),
-            None => self.engine.handshakes().refused(address, None, now),
-        }
     }
 }

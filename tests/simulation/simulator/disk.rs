@@ -1,6 +1,7 @@
 //! A node's disk: the log and the snapshots as they ship, on a storage that loses and tears
 //! unsynced writes, fails and fills up.
 
+use super::memory::Account;
 use super::snapshot::{STATES_BLOCK, Snapshot};
 use crate::faulty_storage::{Faults, FaultyStorage};
 use crate::random::Random;
@@ -52,6 +53,8 @@ pub struct Log {
     stale_redo: Vec<u8>,
     /// Whether a write or sync has failed, after which the kernel may have dropped pages.
     has_failed: bool,
+    /// The payload of all records that were taken from the engine.
+    pub taken_bytes: u64,
     random: Random,
 }
 
@@ -93,7 +96,7 @@ impl Disk {
     /// # Panics
     ///
     /// Panics if the files cannot be read, because no crash may leave them in such a state.
-    pub fn load(&self, keyspace: &Keyspace, now_ms: u64) -> Loaded {
+    pub fn load(&self, keyspace: &Keyspace, account: Account, now_ms: u64) -> Loaded {
         // Reading happens without faults. This removes what an interrupted snapshot has left.
         remove_unfinished(&self.storage).expect("a good disk");
         let found = find(&self.storage).expect("good headers");
@@ -103,6 +106,7 @@ impl Disk {
             let mut reader = reader.expect("a good header");
             while let Some(block) = reader.next_block().expect("a good block") {
                 let bytes = block.open().expect("a good block");
+                let _charge = account.charge();
                 let read = match block.kind {
                     STATES_BLOCK => {
                         let states = EncodedStates { bytes: &bytes, count: block.entries };
@@ -114,6 +118,7 @@ impl Disk {
             }
         }
         let recovered = replay(&self.storage, &found, |record| {
+            let _charge = account.charge();
             let read = state.apply(keyspace, record.kind, record.payload, UnixMs::new(now_ms));
             read.expect("what was written");
         });
@@ -127,15 +132,24 @@ impl Disk {
 
 impl Log {
     /// Opens the log to append to what was read. Peers must not be told of anything in it before
-    /// the next commit.
-    pub fn open(disk: &Disk, written_by: LogIdentity, loaded: &Loaded, mut random: Random) -> Log {
+    /// the next commit. Unless the log `is_roomy`, its segments and its buffer may be tiny.
+    pub fn open(
+        disk: &Disk,
+        written_by: LogIdentity,
+        loaded: &Loaded,
+        mut random: Random,
+        is_roomy: bool,
+    ) -> Log {
         let LogFiles { snapshot, segments, .. } = &loaded.found;
         let snapshot = snapshot.iter().map(|snapshot| snapshot.header.identity);
         let mut kept = snapshot.chain(segments.iter().map(|segment| segment.header.identity));
         let identity = kept.next().unwrap_or(written_by);
-        let settings = LogSettings {
-            segment_bytes: random.pick(&[600, 5_000, 100_000]),
-            buffer_bytes_max: random.pick(&[2_000, 100_000]),
+        let settings = match is_roomy {
+            true => LogSettings { segment_bytes: 1 << 18, buffer_bytes_max: 64 << 20 },
+            false => LogSettings {
+                segment_bytes: random.pick(&[600, 5_000, 100_000]),
+                buffer_bytes_max: random.pick(&[2_000, 100_000]),
+            },
         };
         let (storage, seed) = (disk.storage.clone(), random.next());
         let writer = LogWriter::open(storage.clone(), settings, identity, seed, &loaded.recovered);
@@ -150,6 +164,7 @@ impl Log {
             redo: None,
             stale_redo: Vec::new(),
             has_failed: false,
+            taken_bytes: 0,
             random,
         }
     }
@@ -188,6 +203,7 @@ impl Log {
     pub fn take(&mut self, group: RecordGroup, drain: u64, last_stamp: u64) {
         self.redo.iter_mut().for_each(|redo| group.close_in(redo));
         let RecordGroup { number, records, .. } = group;
+        self.taken_bytes += records.iter().map(|it| it.payload.len() as u64).sum::<u64>();
         self.rest.extend(records);
         self.groups.push_back(Appended { group: number, record: None, drain, last_stamp });
         self.append();

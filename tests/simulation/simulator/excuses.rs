@@ -3,7 +3,7 @@
 
 use super::allowances::Allowance;
 use super::keys::{KeyId, is_typed};
-use super::oracle::{DeadlineWrite, Effect, Event, EventId, KeyContents};
+use super::oracle::{Effect, EventId, KeyContents};
 use super::plan::NodeIndex;
 use super::reading::state;
 use super::types::witnessed;
@@ -19,11 +19,8 @@ pub struct Excuses {
     present: BTreeSet<EventId>,
     /// The writes that may be missing, and are.
     absent: BTreeSet<EventId>,
-    /// The events that may be missing and only remove something, or change the deadline.
+    /// The events that may be missing and only remove something.
     others: Vec<EventId>,
-    /// The collections that have reset a deadline which a write of the key needs. They must not
-    /// have had that effect.
-    premature: BTreeSet<EventId>,
 }
 
 impl Excuses {
@@ -40,18 +37,17 @@ impl Excuses {
     }
 
     /// Whether an event is missing in one of the ways. The writes show that themselves. Of the
-    /// other events all count, none, or one, because one deadline decides.
+    /// other events all count, none, or one.
     pub fn is_missing(&self, id: EventId, choice: usize) -> bool {
         let choice = choice % self.choices();
         match self.others.iter().position(|other| *other == id) {
-            _ if self.premature.contains(&id) => true,
             Some(at) => choice >= 2 && choice != 3 + at,
             None => choice >= 1 && self.absent.contains(&id),
         }
     }
 }
 
-impl World<'_> {
+impl World {
     pub fn excuses(&self, key_id: KeyId) -> Excuses {
         let present = self.holders().next().map(|node| self.events_at(node.index, key_id));
         let (present, mut excuses) = (present.unwrap_or_default(), Excuses::default());
@@ -66,16 +62,6 @@ impl World<'_> {
                 excuses.absent.extend(self.with_replaced(id, &present));
             }
         }
-        for (_, event) in self.history.of(key_id) {
-            let needed =
-                event.set_deadlines.iter().filter(|(_, it)| self.needs_deadline(&present, *it));
-            for cleared in needed.map(|(of, it)| (*of, it.write_id)) {
-                let clears = |(_, it): &(_, &Event)| {
-                    it.is_collection && it.cleared_deadlines.contains(&cleared)
-                };
-                excuses.premature.extend(self.history.of(key_id).filter(clears).map(|(id, _)| id));
-            }
-        }
         Excuses { present, ..excuses }
     }
 
@@ -83,7 +69,7 @@ impl World<'_> {
     fn with_replaced(&self, id: EventId, present: &BTreeSet<EventId>) -> BTreeSet<EventId> {
         let (mut all, mut open) = (BTreeSet::from([id]), vec![id]);
         while let Some(id) = open.pop() {
-            let replaced = self.history.event(id).resets.iter().map(|(_, replaced)| *replaced);
+            let replaced = self.history.event(id).resets.iter().copied();
             open.extend(replaced.filter(|it| !present.contains(it) && all.insert(*it)));
         }
         all
@@ -102,11 +88,6 @@ impl World<'_> {
             && self.tolerance.allows(Allowance::PartialBatch)
     }
 
-    /// Whether one of the `present` writes keeps a deadline.
-    fn needs_deadline(&self, present: &BTreeSet<EventId>, deadline: DeadlineWrite) -> bool {
-        present.iter().any(|id| self.history.event(*id).under == Some(deadline))
-    }
-
     /// The writes that a running node has of a key.
     pub fn events_at(&self, node: NodeIndex, key_id: KeyId) -> BTreeSet<EventId> {
         let Some(process) = &self.nodes[node].process else { return BTreeSet::new() };
@@ -117,7 +98,7 @@ impl World<'_> {
         }
         let key = state(&process.keyspace, key_id, wall_ms.get());
         let contents = KeyContents::of(&self.history, key_id, &key).unwrap_or_default();
-        contents.events().into_iter().map(|(_, id)| id).collect()
+        contents.events()
     }
 
     /// Records the keys of which a group may lose its last copy, because this node loses its data
@@ -159,7 +140,7 @@ impl World<'_> {
         }
         for other in self.nodes.iter().filter(|other| other.index != node) {
             let Some(theirs) = &other.process else { continue };
-            let is_known = peers.iter().any(|peer| peer.node == NodeId::new(other.id()));
+            let is_known = peers.iter().any(|peer| peer.node == NodeId::new(other.id));
             if self.survival.note_look(process.number, theirs.number, is_known) {
                 self.history.note_apart(theirs.number);
             }

@@ -3,10 +3,11 @@
 use super::allowances::Allowance;
 use super::disk::{Disk, Log};
 use super::network::Side;
-use super::node::{Process, address_of};
+use super::node::Process;
 use super::plan::{Fault, NodeIndex};
+use super::server::SYNC_MS;
 use super::snapshot::{Snapshot, Stage};
-use super::world::{Boot, Event, MemoryFate, NODES_MAX, World};
+use super::world::{Boot, Event, MemoryFate, World};
 use crate::faulty_storage::Faults;
 use headcount_base::NodeId;
 use headcount_replication::Status;
@@ -21,7 +22,7 @@ const WRITE_MS: u64 = 120;
 /// Time after which a failed write is repeated.
 const RETRY_MS: u64 = 300;
 
-impl World<'_> {
+impl World {
     pub fn fault(&mut self, fault: Fault) -> Result<(), String> {
         self.note(|| format!("{fault:?}"));
         self.tolerance.has_faults |= !matches!(
@@ -31,6 +32,10 @@ impl World<'_> {
         match fault {
             Fault::Cut { from, to } => self.network.cut(from, to),
             Fault::Split { side } => self.split(side),
+            Fault::Reject { a, b } => {
+                self.network.reject(a, b);
+                return self.fault(Fault::Reset { a, b });
+            }
             Fault::Heal => self.network.heal(),
             Fault::Reset { a, b } => {
                 for connection_id in self.network.connections_between(a, b) {
@@ -47,6 +52,7 @@ impl World<'_> {
                 self.nodes[node].paused_until_ms = self.now_ms + for_ms
             }
             Fault::CopyDisk { node } => {
+                self.note_shared((self.nodes[node].memory, self.history.len()));
                 let node = &mut self.nodes[node];
                 node.copy = node.disk.as_ref().map(Disk::copy);
             }
@@ -62,18 +68,15 @@ impl World<'_> {
             Fault::Leave { node } => self.leave(node),
             Fault::Forget { on, node } => self.forget(on, node),
             Fault::Assign { on, units, to } => self.assign(on, units, to),
-            Fault::Jump { node, by_ms } => {
-                let node = &mut self.nodes[node];
-                node.set_clock(node.offset_ms + by_ms, self.now_ms);
-            }
+            Fault::Jump { node, by_ms } => self.nodes[node].offset_ms += by_ms,
         }
         Ok(())
     }
 
     fn split(&mut self, side: u8) {
-        let is_in = |node: NodeIndex| side & (1 << node) != 0;
-        for a in 0..NODES_MAX {
-            for b in (0..NODES_MAX).filter(|b| is_in(a) != is_in(*b)) {
+        let is_in = |node: NodeIndex| u32::from(side) & (1 << node) != 0;
+        for a in 0..self.nodes.len() {
+            for b in (0..self.nodes.len()).filter(|b| is_in(a) != is_in(*b)) {
                 self.network.cut(a, b);
             }
         }
@@ -86,9 +89,11 @@ impl World<'_> {
             return;
         }
         self.deliveries.restart_reader(index);
+        let seeds = self.nodes[index].seeds.iter().map(|seed| self.nodes[*seed].address());
+        let seeds: Vec<String> = seeds.collect();
         let node = &mut self.nodes[index];
         let is_new = node.disk.is_none();
-        node.start(self.plan.seed, &self.plan.setting, number, self.now_ms);
+        node.start(&self.plan, &seeds, number, self.now_ms);
         if is_new {
             self.memories.push(MemoryFate::default());
             node.memory = self.memories.len();
@@ -96,6 +101,16 @@ impl World<'_> {
         self.add_boot(index);
         self.note(|| format!("node {index} starts as process {number}"));
         self.at(self.now_ms, Event::Wake(index));
+        if !self.is_watched() {
+            self.at(self.now_ms + SYNC_MS, Event::Sync(number));
+        }
+    }
+
+    /// Starts an empty machine with another id and address in place of one that is not running.
+    pub fn replace(&mut self, index: NodeIndex, id: u32) {
+        self.lose_disk(index);
+        (self.nodes[index].id, self.nodes[index].copy) = (id, None);
+        self.start(index);
     }
 
     /// Begins the record of the process that a node runs.
@@ -106,7 +121,6 @@ impl World<'_> {
             node: index,
             memory: node.memory,
             progress: process.engine.handles().progress,
-            first_event: self.history.len(),
             met: BTreeMap::new(),
             kept_drain: None,
             has_touched_pair: false,
@@ -125,9 +139,10 @@ impl World<'_> {
         if !keeps || !self.nodes[index].process.as_ref().is_some_and(has_log) {
             self.note_emptied(index);
         }
+        self.resume(index);
         let node = &mut self.nodes[index];
         let Some(process) = node.process.take() else { return Ok(()) };
-        node.paused_until_ms = 0;
+        self.statistics.ended_log_bytes += process.log.as_ref().map_or(0, |log| log.taken_bytes);
         let number = process.number;
         match (&mut node.disk, process.log) {
             (Some(disk), Some(log)) if keeps => {
@@ -194,7 +209,7 @@ impl World<'_> {
     }
 
     /// Removes the disk of a machine that is not running.
-    fn lose_disk(&mut self, index: NodeIndex) {
+    pub fn lose_disk(&mut self, index: NodeIndex) {
         let node = &mut self.nodes[index];
         if node.disk.take().is_some() {
             self.memories[node.memory - 1].is_lost = true;
@@ -221,6 +236,9 @@ impl World<'_> {
 
     /// Begins to make everything durable that the node has written so far.
     pub fn persist(&mut self, index: NodeIndex) {
+        if !self.is_watched() {
+            return self.begin_sync(index);
+        }
         let now = self.now(index);
         let Some(process) = &mut self.nodes[index].process else { return };
         if process.log.as_ref().is_none_or(Log::is_writing) {
@@ -233,7 +251,7 @@ impl World<'_> {
     }
 
     /// Schedules the end of the write if anything is not durable yet.
-    fn go_on_writing(&mut self, index: NodeIndex, in_ms: u64) {
+    pub fn go_on_writing(&mut self, index: NodeIndex, in_ms: u64) {
         let Some(process) = &self.nodes[index].process else { return };
         if process.log.as_ref().is_some_and(Log::is_writing) {
             self.at(self.now_ms + in_ms, Event::Written(process.number));
@@ -248,11 +266,13 @@ impl World<'_> {
         boot.retried_max_ms = boot.retried_max_ms.max(boot.retried_ms);
         if has_failed {
             self.go_on_writing(index, RETRY_MS);
+        } else if !self.is_watched() {
+            self.rouse(index);
         }
     }
 
     /// Whether the node is still running this process.
-    fn runs_as(&self, index: NodeIndex, process: usize) -> bool {
+    pub fn runs_as(&self, index: NodeIndex, process: usize) -> bool {
         self.nodes[index].process.as_ref().is_some_and(|running| running.number == process)
     }
 
@@ -337,7 +357,7 @@ impl World<'_> {
     }
 
     fn forget(&mut self, on: NodeIndex, node: NodeIndex) {
-        let id = self.nodes[node].id();
+        let id = self.nodes[node].id;
         let Some(process) = &mut self.nodes[on].process else { return };
         process.engine.administration().forget(NodeId::new(id));
         self.follow_up(on);
@@ -348,9 +368,9 @@ impl World<'_> {
     pub fn heal(&mut self) {
         self.note(|| "heal".to_owned());
         self.network.repair();
-        for index in 0..NODES_MAX {
+        for index in 0..self.nodes.len() {
             let node = &mut self.nodes[index];
-            node.set_clock(self.plan.setting.skew_ms[index], self.now_ms);
+            node.offset_ms = self.plan.setting.skew_ms[index];
             node.paused_until_ms = 0;
             if node.memory != 0 {
                 self.start(index);
@@ -367,17 +387,21 @@ impl World<'_> {
         let running = self.nodes.iter().filter(|node| node.process.is_some());
         let running: Vec<NodeIndex> = running.map(|node| node.index).collect();
         let Some(on) = running.first().copied() else { return };
-        let gone: Vec<NodeIndex> = (0..NODES_MAX).filter(|n| self.nodes[*n].is_gone).collect();
+        let gone: Vec<NodeIndex> =
+            (0..self.nodes.len()).filter(|n| self.nodes[*n].is_gone).collect();
         for index in gone {
             // Every node is told, because one of them may itself have been removed and not hear it
             // from the others.
             running.iter().for_each(|on| self.forget(*on, index));
         }
-        for index in running {
-            if let Some(process) = &mut self.nodes[index].process {
-                process.engine.administration().meet(address_of(on));
-            }
-        }
+        running.into_iter().for_each(|index| _ = self.meet(index, on));
+    }
+
+    /// Runs CLUSTER MEET for `other` on a node.
+    pub fn meet(&mut self, on: NodeIndex, other: NodeIndex) -> bool {
+        let address = self.nodes[other].address();
+        let process = self.nodes[on].process.as_mut();
+        process.is_some_and(|process| process.engine.administration().meet(address))
     }
 
     /// Does what the log of a node asks for that stays out: chooses the largest side, and starts
@@ -387,7 +411,7 @@ impl World<'_> {
             let process = self.nodes[index].process.as_ref()?;
             Some((index, process.engine.inspection().status_without_keys(self.now(index))))
         };
-        let running: Vec<_> = (0..NODES_MAX).filter_map(status).collect();
+        let running: Vec<_> = (0..self.nodes.len()).filter_map(status).collect();
         let side_of = |(index, status): &(NodeIndex, Status)| {
             let reached = status.peers.iter().filter(|peer| peer.is_reached());
             let side = reached.map(|peer| peer.node.get() as usize - 1).chain([*index]);
@@ -405,9 +429,7 @@ impl World<'_> {
         others.iter().try_for_each(|index| self.end(*index, false))?;
         for index in others {
             self.start(index);
-            if let Some(process) = &mut self.nodes[index].process {
-                process.engine.administration().meet(address_of(side[0]));
-            }
+            self.meet(index, side[0]);
         }
         Ok(())
     }

@@ -94,7 +94,28 @@ impl Commands {
         Commands { mix, names: all, typed, ttl_max_ms }
     }
 
+    /// Draws a command. The oracle knows the exact value only of strings and sets without deadlines,
+    /// so half of them get none, and none at all does in a mix without EXPIRE.
     pub fn draw(&self, random: &mut Random) -> Command {
+        let lasts = |key_id: KeyId| self.mix.expire == 0 || (key_id % NAMED).is_multiple_of(2);
+        match self.draw_any(random) {
+            Command::Set { key_id, text, ends: Deadline::At(_) } if lasts(key_id) => {
+                Command::Set { key_id, text, ends: Deadline::Clear }
+            }
+            Command::Insert { key_id, members, .. } if lasts(key_id) => {
+                Command::Insert { key_id, members, ends: MemberTtl::Keep }
+            }
+            Command::Expire { key_id, .. } if lasts(key_id) => {
+                Command::Expire { key_id, in_ms: None }
+            }
+            Command::ExpireMember { key_id, member, .. } if lasts(key_id) => {
+                Command::ExpireMember { key_id, member, in_ms: None }
+            }
+            other => other,
+        }
+    }
+
+    fn draw_any(&self, random: &mut Random) -> Command {
         let mix = &self.mix;
         if mix.is_delivery {
             return Command::Delivery { dice: random.next() };

@@ -61,9 +61,9 @@ fn key_id_of(command: &Command) -> Option<KeyId> {
     }
 }
 
-impl World<'_> {
+impl World {
     pub fn group_of(&self, node: NodeIndex) -> &'static str {
-        GROUPS[self.plan.setting.groups[node]]
+        self.nodes[node].group
     }
 
     /// The running nodes that have all keys at the end.

@@ -1,18 +1,22 @@
 //! Simulates a cluster in one thread: the replication code as it ships, on a virtual network and in
 //! virtual time. The same seed gives the same run.
 
+mod access;
 pub mod allowances;
 pub mod clients;
+mod commands;
 mod connections;
 mod delivery;
+mod dialling;
 mod disk;
 mod excuses;
 mod faults;
 pub mod generate;
 mod groups;
 pub mod keys;
+pub mod memory;
 mod network;
-mod node;
+pub mod node;
 pub mod oracle;
 mod pairs;
 pub mod plan;
@@ -21,9 +25,12 @@ pub mod profiles;
 pub mod reading;
 mod room;
 pub mod runner;
+mod server;
+mod shipped;
 mod shrink;
 mod snapshot;
 mod survival;
+pub mod transcript;
 pub mod types;
 pub mod verdict;
 pub mod world;

@@ -1,7 +1,8 @@
 //! The simulated network. A connection delivers frames in order, but possibly late, slowly or not
 //! at all.
 
-use super::plan::{NodeIndex, Setting};
+use super::oracle::EventId;
+use super::plan::{Hardware, NodeIndex, Setting};
 use crate::engines::encode;
 use crate::random::Random;
 use headcount_replication::{
@@ -11,11 +12,16 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// Time after which TCP retransmits a lost segment.
 const RETRANSMISSION_MS: u64 = 200;
+/// Interval at which TCP retries.
+pub const RETRY_MS: u64 = 100;
 /// Time after which a sender closes a connection on which nothing gets through.
 pub const GIVE_UP_MS: u64 = 9_000;
 /// One in so many lost frames also resets its connection.
 const LOSSES_TO_A_RESET: u64 = 6;
 const FRAME_BYTES_MAX: usize = 64 << 20;
+/// On [`Hardware`], a large frame arrives in segments, each of which is a sign of life.
+const SEGMENT_BYTES: usize = 16 << 10;
+const PACKET_BYTES: usize = 1_448;
 
 /// One of the two ends of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -50,10 +56,14 @@ pub struct Connection {
     pub flights: VecDeque<Flight>,
     /// The size of these frames together.
     flight_bytes: usize,
+    /// The dialler's data set and the length of the history when it last sent data.
+    pub data_sent: Option<(usize, EventId)>,
     pub reader: FrameReader,
     pub writer: FrameWriter,
     buffered_bytes: usize,
     last_arrival_ms: u64,
+    /// When the last segment has left, counted in the time that a byte takes.
+    busy_until: u64,
     /// Time since which the next frame has been unable to get through.
     pub stuck_since_ms: Option<u64>,
     random: Random,
@@ -73,10 +83,18 @@ pub struct Flight {
     pub arrives_ms: u64,
 }
 
+/// What has passed a link.
+#[derive(Clone, Copy, Default)]
+pub struct Traffic {
+    pub bytes: usize,
+    pub packets: usize,
+}
+
 /// The result of sending a frame.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Sent {
-    ArrivesAt(u64),
+    /// The times at which its segments arrive.
+    ArrivesAt(Vec<u64>),
     /// The connection breaks.
     Reset,
 }
@@ -85,12 +103,17 @@ pub enum Sent {
 pub struct Network {
     pub connections: BTreeMap<ConnectionId, Connection>,
     cuts: BTreeSet<(NodeIndex, NodeIndex)>,
+    /// The ways on which connections are refused.
+    rejected: BTreeSet<(NodeIndex, NodeIndex)>,
     bytes_per_ms: BTreeMap<(NodeIndex, NodeIndex), u64>,
     pub loss_permille: u32,
     pub mangle_permille: u32,
     delay_ms: (u64, u64),
-    regions: Vec<u64>,
-    far_ms: u64,
+    /// What the way from one node to another takes beyond the usual delay.
+    pub ways_ms: BTreeMap<(NodeIndex, NodeIndex), u64>,
+    hardware: Option<Hardware>,
+    /// What was sent on each link, on [`Hardware`].
+    pub traffic: BTreeMap<(NodeIndex, NodeIndex), Traffic>,
     buffer_bytes: usize,
     random: Random,
     seed: u64,
@@ -99,15 +122,20 @@ pub struct Network {
 
 impl Network {
     pub fn new(seed: u64, setting: &Setting) -> Network {
+        let regions = &setting.regions;
+        let ways = (0..regions.len()).flat_map(|from| (0..regions.len()).map(move |to| (from, to)));
+        let is_far = |(from, to): &(NodeIndex, NodeIndex)| regions[*from] != regions[*to];
         Network {
             connections: BTreeMap::new(),
             cuts: BTreeSet::new(),
+            rejected: BTreeSet::new(),
             bytes_per_ms: BTreeMap::new(),
             loss_permille: 0,
             mangle_permille: 0,
             delay_ms: setting.delay_ms,
-            regions: setting.regions.clone(),
-            far_ms: setting.far_ms,
+            ways_ms: ways.filter(is_far).map(|way| (way, setting.far_ms)).collect(),
+            hardware: setting.hardware,
+            traffic: BTreeMap::new(),
             buffer_bytes: setting.buffer_bytes,
             random: Random::new(seed, 2),
             seed,
@@ -129,8 +157,17 @@ impl Network {
         hops.into_iter().flatten().any(|hop| self.cuts.contains(&hop))
     }
 
+    pub fn reject(&mut self, a: NodeIndex, b: NodeIndex) {
+        self.rejected.extend([(a, b), (b, a)]);
+    }
+
+    pub fn is_rejected(&self, from: NodeIndex, to: NodeIndex) -> bool {
+        self.rejected.contains(&(from, to))
+    }
+
     pub fn heal(&mut self) {
         self.cuts.clear();
+        self.rejected.clear();
     }
 
     pub fn slow(&mut self, from: NodeIndex, to: NodeIndex, bytes_per_ms: Option<u64>) {
@@ -142,7 +179,7 @@ impl Network {
 
     /// Ends all cuts, limits and losses.
     pub fn repair(&mut self) {
-        self.cuts.clear();
+        self.heal();
         self.bytes_per_ms.clear();
         (self.loss_permille, self.mangle_permille) = (0, 0);
     }
@@ -150,6 +187,32 @@ impl Network {
     /// Draws the time that a small message takes in one direction.
     pub fn delay_ms(&mut self) -> u64 {
         self.random.between(self.delay_ms.0, self.delay_ms.1)
+    }
+
+    /// What the way of a connection takes beyond the usual delay.
+    fn way_ms(&self, connection: &Connection) -> u64 {
+        connection.hops_from(Side::Dialler).filter_map(|hop| self.ways_ms.get(&hop)).sum()
+    }
+
+    /// Draws the time until one side gets the other's greeting. The acceptor gets it last of all
+    /// that the dialler sends in the handshake, and a tunnel needs a connection to its relay first.
+    pub fn greeting_ms(&mut self, connection_id: ConnectionId, to: Side) -> u64 {
+        let ways = 2 * self.hardware.map_or(0, |it| it.handshake_trips);
+        let far_ms = self.connections.get(&connection_id).map_or(0, |it| match to {
+            Side::Dialler => ways.min(1) * self.way_ms(it),
+            Side::Acceptor => {
+                let first =
+                    it.relay.as_ref().and_then(|by| self.ways_ms.get(&(it.dialler, by.node)));
+                ways.saturating_sub(1) * self.way_ms(it) + ways * first.unwrap_or(&0)
+            }
+        });
+        self.delay_ms() + far_ms
+    }
+
+    /// Draws the time until one side learns that the other has closed a connection.
+    pub fn hang_up_ms(&mut self, connection_id: ConnectionId) -> u64 {
+        let connection = self.connections.get(&connection_id).filter(|_| self.hardware.is_some());
+        connection.map_or(0, |it| self.way_ms(it)) + self.delay_ms()
     }
 
     /// Starts a connection attempt and returns the number of the connection.
@@ -177,10 +240,12 @@ impl Network {
             answer: None,
             flights: VecDeque::new(),
             flight_bytes: 0,
+            data_sent: None,
             reader: FrameReader::new(FRAME_BYTES_MAX),
             writer: FrameWriter::default(),
             buffered_bytes: 0,
             last_arrival_ms: now_ms,
+            busy_until: 0,
             stuck_since_ms: None,
             random: Random::new(self.seed, 1_000 + connection_id),
         };
@@ -207,15 +272,14 @@ impl Network {
         frames: &[EncodedFrame],
         now_ms: u64,
     ) -> Sent {
+        let way_ms = self.connections.get(&connection_id).map_or(0, |it| self.way_ms(it));
         let Some(connection) = self.connections.get_mut(&connection_id) else { return Sent::Reset };
         let way = (connection.dialler, connection.acceptor);
+        connection.writer.shortens = self.hardware.is_some();
         let bytes = encode(&mut connection.writer, frames);
-        let is_far = |(from, to): &(usize, usize)| self.regions.get(*from) != self.regions.get(*to);
-        let far_hops = connection.hops_from(Side::Dialler).filter(is_far).count() as u64;
         connection.buffered_bytes += bytes.len();
         let random = &mut connection.random;
-        let mut delay_ms =
-            random.between(self.delay_ms.0, self.delay_ms.1) + far_hops * self.far_ms;
+        let mut delay_ms = random.between(self.delay_ms.0, self.delay_ms.1) + way_ms;
         if let Some(bytes_per_ms) = self.bytes_per_ms.get(&way) {
             delay_ms += bytes.len() as u64 / bytes_per_ms;
         }
@@ -225,11 +289,20 @@ impl Network {
                 return Sent::Reset;
             }
         }
-        let arrives_ms = (now_ms + delay_ms).max(connection.last_arrival_ms);
-        connection.last_arrival_ms = arrives_ms;
-        connection.flight_bytes += bytes.len();
-        connection.flights.push_back(Flight { bytes, arrives_ms });
-        Sent::ArrivesAt(arrives_ms)
+        let Some(Hardware { bytes_per_ms, .. }) = self.hardware else {
+            return Sent::ArrivesAt(vec![connection.launch(bytes, now_ms + delay_ms)]);
+        };
+        for hop in connection.hops_from(Side::Dialler) {
+            let traffic = self.traffic.entry(hop).or_default();
+            traffic.bytes += bytes.len();
+            traffic.packets += bytes.len().div_ceil(PACKET_BYTES);
+        }
+        let launch = |segment: &[u8]| {
+            connection.busy_until =
+                connection.busy_until.max(now_ms * bytes_per_ms) + segment.len() as u64;
+            connection.launch(segment.to_vec(), connection.busy_until / bytes_per_ms + delay_ms)
+        };
+        Sent::ArrivesAt(bytes.chunks(SEGMENT_BYTES).map(launch).collect())
     }
 
     /// Takes the next frame out of the acceptor's socket, unless the path is cut.
@@ -321,6 +394,14 @@ impl Connection {
         let (from, to) = (self.node(side), self.node(side.other()));
         let relay = self.relay.as_ref().map(|relay| relay.node);
         [(from, relay.unwrap_or(to))].into_iter().chain(relay.map(|relay| (relay, to)))
+    }
+
+    /// Puts bytes in transit, and returns when they arrive, which is after all earlier ones.
+    fn launch(&mut self, bytes: Vec<u8>, earliest_ms: u64) -> u64 {
+        self.last_arrival_ms = self.last_arrival_ms.max(earliest_ms);
+        self.flight_bytes += bytes.len();
+        self.flights.push_back(Flight { bytes, arrives_ms: self.last_arrival_ms });
+        self.last_arrival_ms
     }
 
     fn is_over(&self) -> bool {

@@ -32,7 +32,7 @@ impl Client<'_> {
     }
 }
 
-impl World<'_> {
+impl World {
     /// Records that a node gets its first connection from one that has written to the pair. It
     /// lacks these batches if it is new to the writer, or answers clients already. A node that has
     /// lost its data may also get a write to one key before it has fetched the other.

@@ -61,6 +61,27 @@ pub struct Setting {
     /// Time to wait after the last command, until every deadline of the run has passed on all
     /// clocks.
     pub settle_ms: u64,
+    /// Further directives, each a name and a value.
+    pub directives: String,
+    /// Without it, logs are synced only when the plan or the engine asks, disks fail at random,
+    /// frames arrive whole, nobody checks the clocks, and the oracle watches the nodes.
+    pub hardware: Option<Hardware>,
+}
+
+/// Machines and links of a certain speed, on which the server's timers run beside the engine.
+#[derive(Clone, Copy, Debug)]
+pub struct Hardware {
+    /// The bandwidth of each connection.
+    pub bytes_per_ms: u64,
+    /// Duration of a sync of the disk.
+    pub write_ms: u64,
+    /// How long a node does nothing else for each kilobyte of a frame that it receives.
+    pub merge_us_per_kb: u64,
+    /// The round trips that it takes to open a connection.
+    pub handshake_trips: u64,
+    /// The time that passes on the nodes' clocks in each second of the run. All nodes sleep through
+    /// what exceeds a second, because idle days would take too long to simulate.
+    pub second_ms: u64,
 }
 
 /// A command or a fault, and the time at which it happens.
@@ -191,6 +212,8 @@ pub enum Fault {
     Cut { from: NodeIndex, to: NodeIndex },
     /// Separates the nodes whose bits are set in `side` from all others, in both directions.
     Split { side: u8 },
+    /// Resets the connections between two nodes, and refuses new ones.
+    Reject { a: NodeIndex, b: NodeIndex },
     /// Ends all cuts and partitions.
     Heal,
     /// Resets all connections between two nodes.

@@ -220,6 +220,8 @@ impl Profile {
             max_stamp_ahead_ms: 60_000,
             node_timeout_ms: random.pick(&[1_000, 3_000]),
             settle_ms: self.ttl_max_ms + 2 * self.skew_max_ms + 1_000,
+            directives: if seed % 8 == 5 { "cluster-fold-writers no" } else { "" }.to_owned(),
+            hardware: None,
         }
     }
 }

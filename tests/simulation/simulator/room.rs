@@ -1,5 +1,5 @@
 //! The outcomes that are legitimately unknown at the end of a run: commands that may be missing, or
-//! may count for a later incarnation of their key. Everything else has exactly one right value.
+//! may have arrived late. Everything else has exactly one right value.
 
 use super::allowances::Allowance;
 use super::excuses::Excuses;
@@ -26,11 +26,8 @@ pub enum Doubt {
     /// which matters for sets and hashes, of which a batch has only the changes; or the node that
     /// has the later ones was met after them. A later batch of the key may bring their removals.
     Dropped(Vec<u64>),
-    /// Whether writes to a key that the node knew nothing of belong to an incarnation that had
-    /// expired.
-    Began,
-    /// Whether what expired on one side, on this node or on all others, was collected there before
-    /// the node had met any other. What the node wrote after that may have lasted.
+    /// Whether the others had collected what was deleted when they got the writes that the node has
+    /// made before it had met them.
     Alone,
 }
 
@@ -46,17 +43,15 @@ impl Doubt {
         match self {
             Doubt::HandedOn(cuts) => cuts.len(),
             Doubt::Dropped(drains) => 2 << drains.len().min(DROPPED_MAX),
-            Doubt::Began => 2,
-            Doubt::Alone => 4,
+            Doubt::Alone => 2,
         }
     }
 
-    fn is_allowed(&self, world: &World<'_>) -> bool {
+    fn is_allowed(&self, world: &World) -> bool {
         world.tolerance.allows(match self {
             // `is_certain` asks for the allowances of each event.
             Doubt::HandedOn(_) => return true,
             Doubt::Dropped(_) => Allowance::SkippedBatch,
-            Doubt::Began => Allowance::NextIncarnation,
             Doubt::Alone => Allowance::WrittenAlone,
         })
     }
@@ -78,7 +73,7 @@ impl Room {
 
     /// Adds that each drain may be missing which a boot made before a node met it. By R4, that node
     /// gets only its later batches.
-    pub fn with_unmet(mut self, boot: usize, world: &World<'_>) -> Room {
+    pub fn with_unmet(mut self, boot: usize, world: &World) -> Room {
         let open = (0..world.last_meeting(boot)).filter(|id| !world.is_certain(*id));
         let origins = open.map(|id| world.history.event(id).origin);
         let drains: BTreeSet<u64> =
@@ -88,7 +83,7 @@ impl Room {
     }
 
     /// The unknown outcomes that concern one key.
-    pub fn of(&self, key_id: KeyId, world: &World<'_>) -> Room {
+    pub fn of(&self, key_id: KeyId, world: &World) -> Room {
         let mut doubts = Vec::new();
         for (boot, doubt) in &self.doubts {
             let events =
@@ -101,10 +96,6 @@ impl Room {
                         drains.iter().copied().filter(|drain| here.contains(drain)).collect();
                     doubts.extend((!here.is_empty()).then_some((*boot, Doubt::Dropped(here))));
                 }
-                Doubt::Began => {
-                    let is_open = { events }.any(|(_, event)| event.is_loose);
-                    doubts.extend(is_open.then_some((*boot, Doubt::Began)));
-                }
                 Doubt::Alone => {
                     let is_open = { events }.any(|(_, event)| event.is_alone);
                     doubts.extend(is_open.then_some((*boot, Doubt::Alone)));
@@ -116,9 +107,9 @@ impl Room {
     }
 
     /// The fate of an event in one of the combinations.
-    pub fn fate(&self, id: EventId, choice: usize, world: &World<'_>) -> Fate {
+    pub fn fate(&self, id: EventId, choice: usize, world: &World) -> Fate {
         let event = world.history.event(id);
-        if self.excuses.is_missing(id, choice % self.excuses.choices()) {
+        if world.is_lost(id) || self.excuses.is_missing(id, choice % self.excuses.choices()) {
             return Fate::Missing;
         }
         let (mut left, mut fate) = (choice / self.excuses.choices(), Fate::Counts);
@@ -134,7 +125,7 @@ impl Room {
 }
 
 impl Doubt {
-    fn fate(&self, id: EventId, event: &Event, at: usize, world: &World<'_>) -> Fate {
+    fn fate(&self, id: EventId, event: &Event, at: usize, world: &World) -> Fate {
         match self {
             Doubt::HandedOn(cuts) if event.origin.drain > cuts[at] => match world.is_certain(id) {
                 true => Fate::Counts,
@@ -150,27 +141,22 @@ impl Doubt {
                     false => Fate::Counts,
                 }
             }
-            Doubt::Began if at == 1 && event.is_loose => Fate::Recreated,
-            Doubt::Alone if at == 1 && event.is_alone => Fate::Apart,
-            Doubt::Alone if at == 2 && event.is_alone => Fate::Recreated,
-            Doubt::Alone if at == 3 && event.is_alone && has_expired(id, world) => Fate::Apart,
+            Doubt::Alone if at == 1 && event.is_alone && may_be_hidden(event, world) => Fate::Late,
             _ => Fate::Counts,
         }
     }
 }
 
-/// Whether the event, or a later one of its process on the key, has a deadline that has passed.
-fn has_expired(id: EventId, world: &World<'_>) -> bool {
-    let event = world.history.event(id);
-    let later = world.history.of(event.key_id).filter(|(other, _)| *other >= id);
-    let own = later.map(|(_, it)| it).filter(|it| it.origin.process == event.origin.process);
-    own.flat_map(|it| it.set_deadlines.iter().map(|(_, deadline)| *deadline).chain(it.under))
-        .any(|deadline| deadline.at_ms.is_some_and(|at_ms| at_ms <= world.wall_ms()))
+/// Whether the event is a SET, and a later one has been deleted or replaced.
+fn may_be_hidden(event: &Event, world: &World) -> bool {
+    let Effect::Base(write_id, _) = event.effect else { return false };
+    let mut reset = world.history.of(event.key_id).flat_map(|(_, other)| &other.resets);
+    reset.any(|id| matches!(world.history.event(*id).effect, Effect::Base(by, _) if by > write_id))
 }
 
 /// Whether the event only removes something, and its process has written to the key in a later
 /// drain. Each delta of a collection says what was deleted with the whole key.
-fn is_repeated(event: &Event, world: &World<'_>) -> bool {
+fn is_repeated(event: &Event, world: &World) -> bool {
     let Origin { process, drain, .. } = event.origin;
     let is_later =
         |(_, it): (EventId, &Event)| it.origin.process == process && it.origin.drain > drain;
@@ -179,7 +165,7 @@ fn is_repeated(event: &Event, world: &World<'_>) -> bool {
         && world.history.of(event.key_id).any(is_later)
 }
 
-impl World<'_> {
+impl World {
     /// The length of the history when the last of the other processes met this one.
     pub fn last_meeting(&self, boot: usize) -> EventId {
         self.boots.iter().filter_map(|it| it.met.get(&boot).copied()).max().unwrap_or(0)
@@ -244,19 +230,16 @@ impl World<'_> {
             sure.is_some_and(|sure| sure.iter().any(|of| of.contains(&origin.drain)))
         };
         let mut drains = BTreeMap::<usize, (u64, BTreeSet<u64>)>::new();
-        let (mut began, mut alone) = (BTreeSet::new(), BTreeSet::new());
+        let mut alone = BTreeSet::new();
         for id in 0..self.history.len() {
             let event = self.history.event(id);
             let (certain, open) = drains.entry(event.origin.process).or_default();
             if !self.is_certain(id) {
-                if !is_proven(&event.origin) {
+                if !is_proven(&event.origin) && !self.is_lost(id) {
                     open.insert(event.origin.drain);
                 }
             } else if is_proven(&event.origin) {
                 *certain = event.origin.drain.max(*certain);
-            }
-            if event.is_loose {
-                began.insert(event.origin.process);
             }
             if event.is_alone {
                 alone.insert(event.origin.process);
@@ -269,9 +252,8 @@ impl World<'_> {
         let unmet: Vec<_> = drains.iter().filter_map(unmet).collect();
         let cuts =
             drains.into_iter().filter_map(|(boot, (least, open))| handed_on(boot, least, open));
-        let began = began.into_iter().map(|boot| (boot, Doubt::Began));
         let alone = alone.into_iter().map(|boot| (boot, Doubt::Alone));
-        let doubts = cuts.chain(unmet).chain(began).chain(alone).collect();
+        let doubts = cuts.chain(unmet).chain(alone).collect();
         Room { doubts, excuses: Excuses::default() }
     }
 }

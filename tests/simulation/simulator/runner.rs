@@ -17,7 +17,7 @@ pub const SEEDS: u64 = 12;
 const HASH_SEED: u64 = 0x5EED;
 
 /// Runs a world to its end. An error describes a violated guarantee.
-pub type Check = fn(&mut World<'_>) -> Result<Outcome, String>;
+pub type Check = fn(&mut World) -> Result<Outcome, String>;
 
 pub const FINISH: Check = |world| world.finish();
 

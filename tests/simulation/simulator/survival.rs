@@ -7,7 +7,7 @@
 
 use super::allowances::Allowance;
 use super::keys::is_typed;
-use super::oracle::{EventId, KeyContents, Origin, record_amendment};
+use super::oracle::{EventId, KeyContents};
 use super::plan::NodeIndex;
 use super::reading::state;
 use super::types::witnessed;
@@ -125,7 +125,7 @@ impl Survival {
     }
 }
 
-impl World<'_> {
+impl World {
     /// Records that a node has acknowledged the latest events.
     pub fn note_acknowledged(&mut self, node: NodeIndex) {
         let Some(process) = &self.nodes[node].process else { return };
@@ -135,21 +135,6 @@ impl World<'_> {
         let batches = self.survival.batches.range((process.number, 0)..(process.number + 1, 0));
         let received = batches.map(|((_, epoch), last)| (*epoch, *last)).collect();
         self.survival.received.resize(self.history.len(), received);
-    }
-
-    /// Records the writes that the nodes have made by themselves, as if clients had.
-    pub fn record_amendments(&mut self) -> Result<(), String> {
-        for node in 0..self.nodes.len() {
-            let Some(process) = &self.nodes[node].process else { continue };
-            let (epoch, drain) =
-                (process.engine.settings().epoch, process.engine.handles().progress.ticket());
-            let origin = Origin { process: process.number, epoch, drain };
-            for amendment in process.keyspace.amendments.take() {
-                record_amendment(&mut self.history, origin, &amendment)?;
-                self.note_acknowledged(node);
-            }
-        }
-        Ok(())
     }
 
     /// Records which other nodes have the events that a node has acknowledged. To be called before
@@ -184,8 +169,7 @@ impl World<'_> {
                     continue;
                 }
                 let key = state(&process.keyspace, key_id, wall_ms.get());
-                let contents = KeyContents::of(&self.history, key_id, &key)?;
-                seen.extend(contents.events().into_iter().map(|(_, id)| id));
+                seen.extend(KeyContents::of(&self.history, key_id, &key)?.events());
             }
             for id in seen {
                 if is_unsynced(id) {
@@ -225,7 +209,18 @@ impl World<'_> {
             }
         }
         self.at(self.now_ms, Event::Written(number));
+        if !self.is_watched() {
+            self.at(self.now_ms, Event::Sync(number));
+        }
         self.at(self.now_ms, Event::Save(number));
+    }
+
+    /// Whether the node of the event `by` is known to have had an earlier event.
+    pub fn has_seen(&self, by: EventId, id: EventId) -> bool {
+        let (origin, survival) = (self.history.event(id).origin, &self.survival);
+        id < by
+            && (origin.process == self.history.event(by).origin.process
+                || survival.had_received(by, id, origin.epoch) && !survival.has_gap(origin.epoch))
     }
 
     /// Whether an event must be present at the end of the run.
@@ -233,6 +228,21 @@ impl World<'_> {
         let has_copy =
             self.is_kept(id) || self.witnesses(id).next().is_some() || self.is_confirmed(id);
         (has_copy || !self.tolerance.allows(Allowance::LostWrites)) && !self.is_exposed(id)
+    }
+
+    /// Records that others may have a data set as it was at this length of the history.
+    pub fn note_shared(&mut self, (memory, events): (usize, EventId)) {
+        if let Some(fate) = memory.checked_sub(1).map(|it| &mut self.memories[it]) {
+            fate.shared_until = fate.shared_until.max(events);
+        }
+    }
+
+    /// Whether an event must be absent at the end of the run, because its node has lost its data, or
+    /// given it up, before anything of it had reached another.
+    pub fn is_lost(&self, id: EventId) -> bool {
+        let memory = self.boots[self.history.event(id).origin.process].memory;
+        let MemoryFate { is_lost, shared_until } = self.memories[memory - 1];
+        is_lost && id >= shared_until && self.tolerance.allows(Allowance::LostWrites)
     }
 
     /// Whether a group may have lost its last copy of the event's key.

@@ -36,7 +36,7 @@ pub struct Outcome {
     pub usage: Usage,
 }
 
-impl World<'_> {
+impl World {
     /// Runs the plan to its end and checks the result. An error describes a violated guarantee or
     /// an exceeded budget.
     pub fn finish(&mut self) -> Result<Outcome, String> {
@@ -93,9 +93,11 @@ impl World<'_> {
     /// Counts what the oracle has left open, whether or not the result has made use of it.
     fn count_unknowns(&self) {
         let room = self.room();
-        let is_open = |id: &EventId| room.fate(*id, room.choices() - 1, self) != Fate::Counts;
+        let is_open = |id: &EventId| {
+            !self.is_lost(*id) && room.fate(*id, room.choices() - 1, self) != Fate::Counts
+        };
         (0..self.history.len()).filter(is_open).for_each(|_| self.tolerance.count(Allowance::Open));
-        for key_id in self.untyped_keys() {
+        for key_id in self.untyped_keys().filter(|it| !self.history.has_deadlines(*it)) {
             if room.of(key_id, self).choices() > MANY_CHOICES {
                 self.tolerance.count(Allowance::ManyOutcomes);
             }
@@ -246,6 +248,10 @@ impl World<'_> {
                 return Err(format!("{}: nodes show {shown:?}", show(key_id)));
             }
             let view = self.view(first, key_id)?;
+            if self.history.has_deadlines(key_id) {
+                self.check_replies(key_id, &view)?;
+                continue;
+            }
             self.tolerance
                 .judge(|| self.check_value(key_id, &view))
                 .map_err(|room| self.describe_mismatch(key_id, &view, &room))?;
@@ -320,7 +326,6 @@ impl World<'_> {
     fn fits(&self, key_id: KeyId, view: &View, room: &Room, choice: usize) -> bool {
         let fits = |spent| self.expected(key_id, room, choice, spent) == *view;
         fits(Spent::Kept)
-            || fits(Spent::Gone)
             || self.has_long_absences()
                 && fits(Spent::GoneOnOneSide)
                 && self.tolerance.allows(Allowance::EndedOnOneSide)
@@ -329,11 +334,8 @@ impl World<'_> {
     /// Computes the value that a key must have for this choice of unknown outcomes.
     fn expected(&self, key_id: KeyId, room: &Room, choice: usize, spent: Spent) -> View {
         let fate = |id: EventId| room.fate(id, choice, self);
-        let wall_ms = self.wall_ms();
         let choice = Choice { spent, fate: &fate, is_present: &|id| room.excuses.is_present(id) };
-        expect(&self.history, key_id, wall_ms, choice)
-            .collected(&self.history, wall_ms)
-            .view(&self.history, wall_ms)
+        expect(&self.history, key_id, choice).view(&self.history)
     }
 }
 

@@ -28,7 +28,7 @@ pub enum Progress {
 }
 
 /// Whether a node would execute a command on a key now, for a client or for another node.
-pub fn serves(world: &World<'_>, node: NodeIndex, key: &str) -> bool {
+pub fn serves(world: &World, node: NodeIndex, key: &str) -> bool {
     let process = world.nodes[node].process.as_ref().filter(|_| !world.is_paused(node));
     process.is_some_and(|it| {
         it.engine.handles().readiness.is_ready()
@@ -38,7 +38,7 @@ pub fn serves(world: &World<'_>, node: NodeIndex, key: &str) -> bool {
 
 impl Call {
     /// Begins a call, if the node serves the key.
-    pub fn begin(world: &mut World<'_>, node: NodeIndex, key: &str) -> Option<Call> {
+    pub fn begin(world: &mut World, node: NodeIndex, key: &str) -> Option<Call> {
         let (now_ms, is_served) = (world.now_ms, serves(world, node, key));
         let process = world.nodes[node].process.as_mut().filter(|_| is_served)?;
         let call = Call {
@@ -59,7 +59,7 @@ impl Call {
         format!("on node {}: {:?}", self.node, self.call.missing())
     }
 
-    pub fn progress(&self, world: &World<'_>) -> Progress {
+    pub fn progress(&self, world: &World) -> Progress {
         let process = world.nodes[self.node].process.as_ref();
         let Some(process) = process.filter(|it| it.number == self.process) else {
             return Progress::Failed;

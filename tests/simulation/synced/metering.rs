@@ -42,8 +42,8 @@ struct Attempt {
     drain: Option<u64>,
 }
 
-struct Run<'p> {
-    world: World<'p>,
+struct Run {
+    world: World,
     random: Random,
     events: Vec<Event>,
     attempts: Vec<Attempt>,
@@ -90,7 +90,7 @@ pub fn play(seed: u64) -> Result<(), String> {
     (run.executions > run.events.len()).then_some(()).ok_or("no event has run twice".to_owned())
 }
 
-impl Run<'_> {
+impl Run {
     fn any_node(&mut self) -> NodeIndex {
         self.random.index(self.world.plan.setting.nodes)
     }

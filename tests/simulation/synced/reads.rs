@@ -69,8 +69,8 @@ impl Removed {
     }
 }
 
-struct Run<'p> {
-    world: World<'p>,
+struct Run {
+    world: World,
     random: Random,
     writes: Vec<Write>,
     reads: Vec<Read>,
@@ -105,7 +105,7 @@ pub fn play(seed: u64, troubles: &[Trouble]) -> Result<(), String> {
     })
 }
 
-impl Run<'_> {
+impl Run {
     fn episode(&mut self, trouble: Trouble, has_groups: bool) -> Result<(), String> {
         let nodes = self.read_upto.len();
         let node = self.random.index(nodes);
@@ -154,7 +154,7 @@ impl Run<'_> {
         let assigned =
             process.engine.administration().assign_slots(&process.keyspace, &all, to, now);
         assigned.map_err(|error| format!("{error:?}"))?;
-        let is_copying = |world: &World<'_>| {
+        let is_copying = |world: &World| {
             let mut engines = world.nodes[0].process.iter().map(|it| &it.engine);
             engines.any(|it| {
                 it.inspection().slot_map().assignment(slots[0]).phase() == SlotPhase::Copying

@@ -23,6 +23,7 @@ pub fn record(test: &str, seed: u64, usage: &Usage) {
 /// The line for a run, such as `counts 7 true 52 LostWrites=2 Open=9`.
 pub fn line(test: &str, seed: u64, Usage { has_faults, events, uses }: &Usage) -> String {
     let uses = uses.iter().map(|(allowance, uses)| format!(" {allowance:?}={uses}"));
+    let test = test.replace(' ', "_");
     format!("{test} {seed} {has_faults} {events}{}\n", uses.collect::<String>())
 }
 

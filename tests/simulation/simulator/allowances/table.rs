@@ -79,9 +79,7 @@ allowances! {
     MaybeExpired: Oracle, UNKNOWN, [3, 3, 680];
     /// A count of ONCE is gone after a later DEL, which may or may not have seen it.
     MaybeDeleted: Oracle, UNKNOWN, [1, 1, 580];
-    /// A write outlasts a deadline that had passed, because its node knew nothing of the key.
-    NextIncarnation: Deadlines, DEADLINES, [2, 4, 30];
-    /// A deadline or deletion spares what was written before the nodes had met.
+    /// A deletion spares what was written before the nodes had met.
     WrittenAlone: Joining, DEADLINES, [3, 5, 15];
     /// Of bits written before their nodes had met, an earlier or a deleted one remains.
     UnmetBits: Bits, BITMAPS, [2, 3, 30];

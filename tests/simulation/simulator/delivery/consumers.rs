@@ -47,7 +47,7 @@ impl Deliveries {
     }
 }
 
-impl World<'_> {
+impl World {
     /// Checks that the group has exactly those entries left that no consumer has got, and that
     /// `lag` is their number.
     pub(super) fn check_group(&self, keys: &Keys<'_>) -> Result<(), String> {

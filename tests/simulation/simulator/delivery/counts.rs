@@ -83,7 +83,7 @@ impl Deliveries {
     }
 }
 
-impl World<'_> {
+impl World {
     /// Checks that each token counts once, unless it was deleted. Where nodes compare their keys
     /// one by one, a node that loses its data may have sent only the count, or only its record.
     pub(super) fn check_counts(&self, keys: &Keys<'_>) -> Result<(), String> {
@@ -92,6 +92,7 @@ impl World<'_> {
             let digit = (left + 8).rem_euclid(16) - 8;
             left = (left - digit) / 16;
             let runs = self.deliveries.counts.get(&token).map_or(&[][..], Vec::as_slice);
+            let runs = &Vec::from_iter(runs.iter().copied().filter(|id| !self.is_lost(*id)));
             let open = runs.iter().filter(|id| !self.has_survived(**id)).count();
             let right = match open {
                 0 => runs.len().min(1)..=runs.len().min(1),

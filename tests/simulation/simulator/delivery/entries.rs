@@ -89,7 +89,7 @@ impl Deliveries {
     }
 }
 
-impl World<'_> {
+impl World {
     /// Checks that each entry is there unless it was trimmed or repeated, that each token has one
     /// entry at most, and that `entries-added` counts all of them.
     pub(super) fn check_entries(&self, keys: &Keys<'_>) -> Result<(), String> {
@@ -108,6 +108,7 @@ impl World<'_> {
                 false if self.has_survived(entry.id) && trims.is_empty() && !is_replaced => {
                     "is missing"
                 }
+                true if self.is_lost(entry.id) => "was lost, and is there",
                 true if is_trimmed => "was trimmed, and is there",
                 true if repeats.iter().any(|(other, _)| present.contains(other)) => {
                     "is there twice"

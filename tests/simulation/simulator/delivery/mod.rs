@@ -56,7 +56,7 @@ fn text(error: impl std::fmt::Debug) -> String {
     format!("{error:?}")
 }
 
-impl World<'_> {
+impl World {
     /// Runs a random command of these workloads. An error describes a violated guarantee.
     pub fn deliver(&mut self, node: NodeIndex, origin: Origin, dice: u64) -> Result<(), String> {
         let (now_ms, deliveries) = (self.now(node).wall_ms, &mut self.deliveries);

@@ -69,7 +69,7 @@ impl Deliveries {
     }
 }
 
-impl World<'_> {
+impl World {
     /// Has the reader of a node begin again if the stream has moved away.
     pub fn follow_stream(&mut self, node: NodeIndex) {
         let Some(process) = &self.nodes[node].process else { return };

@@ -2,30 +2,20 @@
 //! contains. The value that a client must see follows from them.
 
 use super::super::keys::{KeyId, counter_of, show};
-use super::history::{DeadlineWrite, Effect, EventId, History, IncarnationId, WriteId};
+use super::history::{Effect, EventId, History};
 use headcount_base::number::parse_i64;
 use headcount_crdt::{Counter, Incarnation, Key, Kind};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-/// What one incarnation of a key contains.
+/// What a key without deadlines contains.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct IncarnationContents {
-    pub id: IncarnationId,
-    pub deadline: DeadlineWrite,
+pub struct KeyContents {
     pub base: Option<EventId>,
     pub adds: BTreeSet<EventId>,
     pub inserts: BTreeSet<EventId>,
-    /// The inserts that the node has removed as expired. They stay away if its clock is set back.
-    pub purged: BTreeSet<EventId>,
-    /// The stamps at which the incarnation last took on each type.
+    /// The stamps at which the key last took on each type.
     pub created: BTreeMap<Kind, u64>,
-}
-
-/// What a key contains: its incarnations in the order of their ids.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct KeyContents {
-    pub incarnations: Vec<IncarnationContents>,
 }
 
 /// What a client sees of a key. Deadlines are in Unix milliseconds.
@@ -46,141 +36,67 @@ impl fmt::Debug for View {
     }
 }
 
-impl IncarnationContents {
-    pub fn is_past(&self, now_ms: u64) -> bool {
-        self.deadline.at_ms.is_some_and(|at_ms| at_ms <= now_ms)
+impl KeyContents {
+    /// Reads a state. An error describes something impossible, such as an increment that was
+    /// counted twice or a write that no command made. Nothing is known of a key with deadlines.
+    pub fn of(history: &History, key_id: KeyId, key: &Key) -> Result<KeyContents, String> {
+        let read = match key.incarnations() {
+            _ if history.has_deadlines(key_id) => Ok(KeyContents::default()),
+            [] => Ok(KeyContents::default()),
+            [incarnation] => read_incarnation(history, key_id, incarnation),
+            _ => Err(format!("it has had no deadline, and is {key:?}")),
+        };
+        read.map_err(|error| format!("{}: {error}", show(key_id)))
     }
 
     pub fn is_string(&self) -> bool {
         self.base.is_some() || !self.adds.is_empty()
     }
 
-    /// The members that are present, each with the deadline that was set last. That does not apply
-    /// if the member was added again after it had passed.
-    pub fn members(&self, history: &History, now_ms: u64) -> BTreeMap<u8, Option<u64>> {
-        let mut additions = BTreeMap::<u8, Vec<(u64, WriteId, Option<u64>)>>::new();
-        for event in self.inserts.difference(&self.purged).map(|id| history.event(*id)) {
-            let Effect::Insert(write_id, member, at_ms) = event.effect else { continue };
-            let set_at = event.member_deadlines.get(&self.id.write_id).copied().unwrap_or(0);
-            additions.entry(member).or_default().push((set_at, write_id, at_ms));
-        }
-        let deadlines = additions.into_iter().filter_map(|(member, all)| {
-            let (set_at, _, set_ms) = *all.iter().max()?;
-            let (_, added, own_ms) = *all.iter().max_by_key(|(_, write_id, _)| write_id)?;
-            let had_passed =
-                added.stamp > set_at && set_ms.is_some_and(|it| it <= added.stamp >> 16);
-            Some((member, if had_passed { own_ms } else { set_ms }))
-        });
-        deadlines.filter(|(_, at_ms)| at_ms.is_none_or(|at| at > now_ms)).collect()
+    pub fn events(&self) -> BTreeSet<EventId> {
+        self.base.iter().chain(&self.adds).chain(&self.inserts).copied().collect()
     }
 
-    pub fn events(&self) -> impl Iterator<Item = EventId> {
-        self.base.iter().chain(&self.adds).chain(&self.inserts).copied()
+    /// The additions of a member.
+    pub fn inserts_of(&self, history: &History, member: u8) -> BTreeSet<EventId> {
+        self.inserts.iter().copied().filter(|id| member_of(history, *id) == Some(member)).collect()
+    }
+
+    /// Of a string and a set, clients see the one that was created later.
+    pub fn view(&self, history: &History) -> View {
+        let created = |kind| (self.created.get(&kind).copied().unwrap_or_default(), kind);
+        let string = self.is_string().then(|| created(Kind::String));
+        match string.max((!self.inserts.is_empty()).then(|| created(Kind::Set))) {
+            None => View::Nothing,
+            Some((_, Kind::String)) => View::Text(self.text(history), None),
+            Some(_) => {
+                let members = self.inserts.iter().filter_map(|id| member_of(history, *id));
+                View::Members(members.map(|member| (member, None)).collect(), None)
+            }
+        }
+    }
+
+    fn text(&self, history: &History) -> Vec<u8> {
+        let text = match self.base.map(|id| &history.event(id).effect) {
+            Some(Effect::Base(_, text)) => text,
+            _ => &b"0"[..],
+        };
+        let amounts = self.adds.iter().filter_map(|id| match history.event(*id).effect {
+            Effect::Add(by) => Some(by),
+            _ => None,
+        });
+        match parse_i64(text).filter(|_| !self.adds.is_empty()) {
+            Some(number) => (i128::from(number) + amounts.sum::<i128>()).to_string().into_bytes(),
+            None => text.to_vec(),
+        }
     }
 }
 
-impl KeyContents {
-    /// Reads a state. An error describes something impossible, such as an increment that was
-    /// counted twice or a write that no command made.
-    pub fn of(history: &History, key_id: KeyId, key: &Key) -> Result<KeyContents, String> {
-        let mut incarnations = Vec::new();
-        for incarnation in key.incarnations() {
-            let seen = read_incarnation(history, key_id, incarnation);
-            incarnations.push(seen.map_err(|error| format!("{}: {error}", show(key_id)))?);
-        }
-        Ok(KeyContents { incarnations })
-    }
-
-    /// Drops the incarnations without a value or a deadline, as garbage collection does. They no
-    /// longer hide the deadline of an older one then.
-    pub fn collected(mut self, history: &History, now_ms: u64) -> KeyContents {
-        self.incarnations.retain(|it| {
-            it.is_string() || !it.members(history, now_ms).is_empty() || it.deadline.at_ms.is_some()
-        });
-        self
-    }
-
-    /// Checks that no member was removed as expired whose deadline is later than `latest_ms`.
-    pub fn check_purged(&self, history: &History, latest_ms: u64) -> Result<(), String> {
-        for incarnation in &self.incarnations {
-            let purged = IncarnationContents {
-                id: incarnation.id,
-                inserts: incarnation.purged.clone(),
-                ..Default::default()
-            };
-            let early = purged.members(history, latest_ms);
-            if !early.is_empty() {
-                return Err(format!("{early:?} have expired by {latest_ms}"));
-            }
-        }
-        Ok(())
-    }
-
-    pub fn newest(&self) -> Option<&IncarnationContents> {
-        self.incarnations.last()
-    }
-
-    /// The incarnations that clients see.
-    pub fn present(&self, now_ms: u64) -> impl DoubleEndedIterator<Item = &IncarnationContents> {
-        self.incarnations.iter().filter(move |incarnation| !incarnation.is_past(now_ms))
-    }
-
-    /// All events that the key contains, each with its incarnation.
-    pub fn events(&self) -> BTreeSet<(IncarnationId, EventId)> {
-        let of = |incarnation: &IncarnationContents| {
-            incarnation.events().map(|id| (incarnation.id, id)).collect::<Vec<_>>()
-        };
-        self.incarnations.iter().flat_map(of).collect()
-    }
-
-    pub fn view(&self, history: &History, now_ms: u64) -> View {
-        let mut living = Vec::new();
-        for incarnation in self.present(now_ms) {
-            let created = |kind| incarnation.created.get(&kind).copied().unwrap_or_default();
-            if incarnation.is_string() {
-                living.push((created(Kind::String), Kind::String));
-            }
-            if !incarnation.members(history, now_ms).is_empty() {
-                living.push((created(Kind::Set), Kind::Set));
-            }
-        }
-        let deadline = self
-            .present(now_ms)
-            .map(|incarnation| incarnation.deadline)
-            .max_by_key(|deadline| deadline.write_id);
-        let at_ms = deadline.and_then(|deadline| deadline.at_ms);
-        match living.into_iter().max() {
-            None => View::Nothing,
-            Some((_, Kind::String)) => View::Text(self.text(history, now_ms), at_ms),
-            Some((_, _)) => View::Members(self.members(history, now_ms), at_ms),
-        }
-    }
-
-    /// The members of all incarnations, each with its deadline in the newest one.
-    pub fn members(&self, history: &History, now_ms: u64) -> BTreeMap<u8, Option<u64>> {
-        self.present(now_ms).flat_map(|incarnation| incarnation.members(history, now_ms)).collect()
-    }
-
-    fn text(&self, history: &History, now_ms: u64) -> Vec<u8> {
-        let mut base: Option<(&WriteId, &[u8])> = None;
-        let mut sum = None;
-        for incarnation in self.present(now_ms) {
-            for id in &incarnation.adds {
-                if let Effect::Add(by) = history.event(*id).effect {
-                    *sum.get_or_insert(0) += by;
-                }
-            }
-            if let Some(Effect::Base(write_id, text)) =
-                incarnation.base.map(|id| &history.event(id).effect)
-            {
-                base = base.max(Some((write_id, text)));
-            }
-        }
-        let text = base.map_or(&b"0"[..], |(_, text)| text);
-        match (parse_i64(text), sum) {
-            (Some(number), Some(sum)) => (i128::from(number) + sum).to_string().into_bytes(),
-            _ => text.to_vec(),
-        }
+/// The member that an event has added.
+pub fn member_of(history: &History, id: EventId) -> Option<u8> {
+    match history.event(id).effect {
+        Effect::Insert(_, member) => Some(member),
+        _ => None,
     }
 }
 
@@ -188,35 +104,19 @@ fn read_incarnation(
     history: &History,
     key_id: KeyId,
     incarnation: &Incarnation,
-) -> Result<IncarnationContents, String> {
-    let mut seen = IncarnationContents {
-        deadline: deadline_of(incarnation),
-        ..IncarnationContents::default()
-    };
-    let counter = counter_of(key_id, incarnation);
+) -> Result<KeyContents, String> {
+    let (mut seen, counter) = (KeyContents::default(), counter_of(key_id, incarnation));
     read_counter(history, key_id, &counter, &mut seen)?;
     if let Some(set) = incarnation.set() {
         for (name, tag, _) in set.additions() {
             let member = *name.first().ok_or("a member has no name")?;
             let id = history.insert_of(key_id, member, tag.into());
-            let id = id.ok_or_else(|| format!("nobody added member {member} at {tag:?}"))?;
-            seen.inserts.insert(id);
-            seen.purged.extend(set.deadline_ms(name).is_none().then_some(id));
+            seen.inserts
+                .insert(id.ok_or_else(|| format!("nobody added member {member} at {tag:?}"))?);
         }
         seen.created.insert(Kind::Set, set.created().0);
     }
     seen.created.insert(Kind::String, counter.created().0);
-    let write_id = incarnation.id().into();
-    seen.id =
-        IncarnationId { write_id, reopened: which_incarnation(history, key_id, write_id, &seen)? };
-    for id in seen.events() {
-        let incarnations = &history.event(id).incarnations;
-        let is_late = history.is_loose(id)
-            && incarnations.iter().any(|incarnation| incarnation.write_id == write_id);
-        if !incarnations.contains(&seen.id) && !is_late {
-            return Err(format!("in incarnation {:?}: {}", seen.id, history.show(id)));
-        }
-    }
     Ok(seen)
 }
 
@@ -224,7 +124,7 @@ fn read_counter(
     history: &History,
     key_id: KeyId,
     counter: &Counter,
-    seen: &mut IncarnationContents,
+    seen: &mut KeyContents,
 ) -> Result<(), String> {
     let mut sum: i128 = counter.cells().map(|(_, slot)| slot.value()).sum();
     for (_, slot) in counter.floats() {
@@ -267,44 +167,4 @@ fn digits(history: &History, key_id: KeyId, sum: i128) -> Result<BTreeSet<EventI
         adds.insert(id);
     }
     Ok(adds)
-}
-
-/// Determines the `reopened` count of an incarnation from its content.
-fn which_incarnation(
-    history: &History,
-    key_id: KeyId,
-    write_id: WriteId,
-    seen: &IncarnationContents,
-) -> Result<u32, String> {
-    let of = |id: EventId| {
-        let incarnations = history.event(id).incarnations.iter();
-        incarnations
-            .filter(|incarnation| incarnation.write_id == write_id)
-            .map(|incarnation| incarnation.reopened)
-            .max()
-    };
-    let sure: BTreeSet<u32> =
-        seen.events().filter(|id| !history.is_loose(*id)).filter_map(of).collect();
-    let ended = history.reopened_by_deadline(key_id, write_id, seen.deadline);
-    match sure.len() {
-        0 => {
-            let late = seen.events().filter_map(of).max();
-            let ended = ended.filter(|(_, is_reset)| !is_reset).map(|(it, _)| it);
-            Ok(ended.or(late).unwrap_or_else(|| history.latest_reopened(key_id, write_id)))
-        }
-        // A reset deadline has ended nothing, and may remain when the key is begun again.
-        1 if ended.is_none_or(|(it, is_reset)| is_reset || sure.contains(&it)) => {
-            Ok(sure.into_iter().next().unwrap_or_default())
-        }
-        _ => Err(format!("events of different incarnations are in one: {seen:?}")),
-    }
-}
-
-/// The last write of an incarnation's deadline. To wait for that of another one is no write.
-pub fn deadline_of(incarnation: &Incarnation) -> DeadlineWrite {
-    let deadline = incarnation.deadline();
-    match incarnation.shares_deadline_of() {
-        Some(_) => DeadlineWrite::default(),
-        None => DeadlineWrite { write_id: deadline.tag().into(), at_ms: deadline.at_ms() },
-    }
 }

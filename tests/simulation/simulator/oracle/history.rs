@@ -3,6 +3,7 @@
 
 use super::super::keys::{KeyId, show};
 use super::super::types::{Change, Seen};
+use super::replies::Replied;
 use headcount_base::Tag;
 use headcount_crdt::Kind;
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,31 +18,10 @@ pub struct WriteId {
     pub node: u32,
 }
 
-impl WriteId {
-    pub const NEVER: WriteId = WriteId { stamp: 0, node: 0 };
-}
-
 impl From<Tag> for WriteId {
     fn from(tag: Tag) -> WriteId {
         WriteId { stamp: tag.stamp.0, node: tag.replica.node }
     }
-}
-
-/// Identifies an incarnation of a key by the write of the deadline that ended the previous one. An
-/// incarnation that has expired and was collected by all nodes can be opened again, by a write that
-/// arrives late or at a node that knows nothing of the key. `reopened` counts how often it was.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct IncarnationId {
-    pub write_id: WriteId,
-    pub reopened: u32,
-}
-
-/// The deadline of an incarnation and the id of the write that set it. `at_ms` is `None` if there
-/// is no deadline.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct DeadlineWrite {
-    pub write_id: WriteId,
-    pub at_ms: Option<u64>,
 }
 
 /// The process that acknowledged a command, and the drain that took the command's changes out of
@@ -61,32 +41,14 @@ pub struct Event {
     pub origin: Origin,
     pub key_id: KeyId,
     pub effect: Effect,
-    /// The incarnations that the command wrote to.
-    pub incarnations: Vec<IncarnationId>,
-    /// The incarnations in which the key took on a type by this command, with the stamp at which it
-    /// did.
-    pub births: Vec<(IncarnationId, Kind, u64)>,
-    /// The same for a type that the incarnation had already. The command passes that stamp on.
-    pub inherited: Option<(IncarnationId, Kind, u64)>,
-    /// The incarnations whose deadline the command set, with the new deadline.
-    pub set_deadlines: Vec<(IncarnationId, DeadlineWrite)>,
-    /// The events whose effects the command removed, each with its incarnation. The node had seen
-    /// all of them.
-    pub resets: BTreeSet<(IncarnationId, EventId)>,
-    /// The deadlines that the command removed, each with its incarnation.
-    pub cleared_deadlines: Vec<(IncarnationId, WriteId)>,
-    /// Whether the event may belong to the next incarnation: the one that it was written to had
-    /// expired, and the history does not say whether its node knew that.
-    pub is_loose: bool,
+    /// The type that the key took on by this command, with the stamp at which it did.
+    pub birth: Option<(Kind, u64)>,
+    /// The same for a type that the key had already. The command passes that stamp on.
+    pub inherited: Option<(Kind, u64)>,
+    /// The events whose effects the command removed. The node had seen all of them.
+    pub resets: BTreeSet<EventId>,
     /// Whether the node had not met any other node yet, or was unknown to another one for long.
     pub is_alone: bool,
-    /// The deadline under which the command wrote, if there was one.
-    pub under: Option<DeadlineWrite>,
-    /// For each incarnation to which a member was added, the stamp of the command that had set or
-    /// cleared the member's deadline, or 0.
-    pub member_deadlines: BTreeMap<WriteId, u64>,
-    /// Whether the node has reset what no client could see any more, in order to collect it.
-    pub is_collection: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -94,9 +56,9 @@ pub enum Effect {
     /// Adds this amount: a positive or negative power of four that no other event of the key uses.
     Add(i128),
     Base(WriteId, Vec<u8>),
-    /// Adds a member with an optional deadline in Unix milliseconds.
-    Insert(WriteId, u8, Option<u64>),
-    /// Has no effect except those in `set_deadlines`, `resets` and `cleared_deadlines`.
+    /// Adds a member.
+    Insert(WriteId, u8),
+    /// Has no effect except its `resets`, or is a command on a key with deadlines.
     Other,
     /// A command on a key of a type that has its own oracle.
     Typed(Box<Done>),
@@ -120,26 +82,16 @@ impl Event {
             origin,
             key_id,
             effect,
-            incarnations: Vec::new(),
-            births: Vec::new(),
+            birth: None,
             inherited: None,
-            set_deadlines: Vec::new(),
             resets: BTreeSet::new(),
-            cleared_deadlines: Vec::new(),
-            is_loose: false,
             is_alone: false,
-            under: None,
-            member_deadlines: BTreeMap::new(),
-            is_collection: false,
         }
     }
 
     /// Whether the command has found nothing to change in its key.
     pub fn is_idle(&self) -> bool {
-        self.key_id != KeyId::MAX
-            && self.effect == Effect::Other
-            && self.resets.is_empty()
-            && self.set_deadlines.is_empty()
+        self.key_id != KeyId::MAX && self.effect == Effect::Other && self.resets.is_empty()
     }
 }
 
@@ -155,9 +107,9 @@ pub struct History {
     adds: BTreeMap<KeyId, Vec<EventId>>,
     bases: BTreeMap<(KeyId, WriteId), EventId>,
     inserts: BTreeMap<(KeyId, u8, WriteId), EventId>,
-    /// Maps a key, the `write_id` of an incarnation and that of a deadline that was set on it to
-    /// the `reopened` count of that incarnation, and to the deadline's time.
-    set_deadlines: BTreeMap<(KeyId, WriteId, WriteId), (u32, Option<u64>)>,
+    replies: BTreeMap<KeyId, Vec<Replied>>,
+    /// The strings and sets to which a command has given a deadline, or to one of their members.
+    with_deadlines: BTreeSet<KeyId>,
 }
 
 impl History {
@@ -210,43 +162,28 @@ impl History {
         self.inserts.get(&(key_id, member, write_id)).copied()
     }
 
-    /// The `reopened` count of the incarnation on which a deadline was set, and whether that
-    /// deadline has been reset since.
-    pub fn reopened_by_deadline(
-        &self,
-        key_id: KeyId,
-        incarnation: WriteId,
-        deadline: DeadlineWrite,
-    ) -> Option<(u32, bool)> {
-        let (reopened, at_ms) =
-            self.set_deadlines.get(&(key_id, incarnation, deadline.write_id))?;
-        Some((*reopened, *at_ms != deadline.at_ms))
+    /// What the clients have seen of a string or set, in the order of time.
+    pub fn replies(&self, key_id: KeyId) -> &[Replied] {
+        self.replies.get(&key_id).map_or(&[], Vec::as_slice)
     }
 
-    /// The highest `reopened` count with which any event mentions the incarnation.
-    pub fn latest_reopened(&self, key_id: KeyId, write_id: WriteId) -> u32 {
-        let incarnations = self.of(key_id).flat_map(|(_, event)| {
-            event
-                .incarnations
-                .iter()
-                .chain(event.set_deadlines.iter().map(|(incarnation, _)| incarnation))
-        });
-        incarnations
-            .filter(|incarnation| incarnation.write_id == write_id)
-            .map(|incarnation| incarnation.reopened)
-            .max()
-            .unwrap_or(0)
+    pub fn record_reply(&mut self, key_id: KeyId, replied: Replied) {
+        self.replies.entry(key_id).or_default().push(replied);
+    }
+
+    pub fn note_deadline(&mut self, key_id: KeyId) {
+        self.with_deadlines.insert(key_id);
+    }
+
+    /// Whether a string or set has ever had a deadline, so that it is judged by its replies alone.
+    pub fn has_deadlines(&self, key_id: KeyId) -> bool {
+        self.with_deadlines.contains(&key_id)
     }
 
     /// Records that another node has collected garbage without knowing this boot.
     pub fn note_apart(&mut self, process: usize) {
         let events = self.events.iter_mut().filter(|event| event.origin.process == process);
         events.for_each(|event| event.is_alone = true);
-    }
-
-    /// Whether the event may be found in a later incarnation than the one that it was written to.
-    pub fn is_loose(&self, id: EventId) -> bool {
-        self.events[id].is_loose
     }
 
     /// Whether any node has written while it was unknown to another one.
@@ -265,14 +202,10 @@ impl History {
         match &event.effect {
             Effect::Add(_) => self.adds.entry(key_id).or_default().push(id),
             Effect::Base(write_id, _) => drop(self.bases.insert((key_id, *write_id), id)),
-            Effect::Insert(write_id, member, _) => {
+            Effect::Insert(write_id, member) => {
                 self.inserts.insert((key_id, *member, *write_id), id);
             }
             Effect::Other | Effect::Typed(_) => {}
-        }
-        for (incarnation, deadline) in &event.set_deadlines {
-            let write = (key_id, incarnation.write_id, deadline.write_id);
-            self.set_deadlines.insert(write, (incarnation.reopened, deadline.at_ms));
         }
         self.events.push(event);
         id
@@ -282,13 +215,11 @@ impl History {
     pub fn show(&self, id: EventId) -> String {
         let event = &self.events[id];
         format!(
-            "#{id} {} by process {} (drain {}): {:?} incarnations {:?} deadlines {:?} resets {:?}",
+            "#{id} {} by process {} (drain {}): {:?} resets {:?}",
             show(event.key_id),
             event.origin.process,
             event.origin.drain,
             event.effect,
-            event.incarnations,
-            event.set_deadlines,
             event.resets
         )
     }

@@ -7,12 +7,13 @@
 //! Where nodes lost data or deadlines passed, more than one result is right.
 
 use super::once::tokens;
-use super::{Atom, Seen, Slot, look, slot_of, visible_value};
-use crate::simulator::allowances::{Allowance, Tolerance};
+use super::story::{Element, Fate, Story};
+use super::{Atom, Seen, Slot, look, visible_value};
+use crate::simulator::allowances::Allowance;
 use crate::simulator::keys::{KeyId, Use, key_of, show, use_of};
 use crate::simulator::oracle::{Done, Effect, Event, EventId};
 use crate::simulator::room::LARGE_WINDOW_BYTES;
-use crate::simulator::survival::{SureDrains, Survival};
+use crate::simulator::survival::SureDrains;
 use crate::simulator::world::World;
 use headcount_store::Mode;
 use std::cell::LazyCell;
@@ -23,26 +24,7 @@ const RACE_MS: u64 = 1_000;
 /// The questions and answers by which a node catches up that has fallen out of the window.
 const ROUND_MESSAGES: u64 = 10;
 
-/// What is known about the fate of a command.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Fate {
-    /// The command may be missing.
-    Open,
-    Sure,
-}
-
-/// The commands on a key, and the time at which it is checked.
-struct Story<'w> {
-    key_id: KeyId,
-    now_ms: u64,
-    /// How long a command may take to reach all nodes in this setting, by their clocks.
-    race_ms: u64,
-    done: Vec<(EventId, Fate, &'w Event, &'w Done)>,
-    tolerance: &'w Tolerance,
-    survival: &'w Survival,
-}
-
-impl World<'_> {
+impl World {
     /// Checks that all nodes show the same value for a key, and that it follows from the commands.
     pub fn check_typed(&self, key_id: KeyId) -> Result<(), String> {
         let shown = self.visible_values(key_id);
@@ -70,7 +52,9 @@ impl World<'_> {
     fn story(&self, key_id: KeyId) -> Story<'_> {
         let sure = LazyCell::new(|| self.sure_drains());
         let done = self.history.of(key_id).filter_map(|(id, event)| match &event.effect {
-            Effect::Typed(done) => Some((id, self.fate_of(id, &sure), event, &**done)),
+            Effect::Typed(done) if !self.is_lost(id) => {
+                Some((id, self.fate_of(id, &sure), event, &**done))
+            }
             _ => None,
         });
         let done: Vec<_> = done.collect();
@@ -79,8 +63,7 @@ impl World<'_> {
         let retried_ms = self.boots.iter().map(|boot| boot.retried_max_ms).max();
         let unsent_ms = retried_ms.filter(|_| setting.syncs_before_sending).unwrap_or(0);
         let race_ms = RACE_MS + unsent_ms + messages * setting.delay_ms.1;
-        let (tolerance, survival) = (&self.tolerance, &self.survival);
-        Story { key_id, now_ms: self.wall_ms(), race_ms, done, tolerance, survival }
+        Story { key_id, now_ms: self.wall_ms(), race_ms, done, world: self }
     }
 
     /// Checks that all nodes have the same record under each token.
@@ -148,7 +131,9 @@ impl Story<'_> {
         };
         let is_told = adds.iter().any(is_told);
         let is_in = seen.atoms.contains(&atom);
-        let may_have_ended = || adds.iter().any(|(.., it)| self.may_have_ended(slot_of(atom), it));
+        let element = Element::Atom(atom);
+        let may_have_ended =
+            || adds.iter().any(|(id, .., it)| self.may_have_ended(element, *id, it));
         if !is_in && is_told && removes.is_empty() && !may_have_ended() {
             return Err(format!("{atom} was added and never taken away, and is not there"));
         }
@@ -159,7 +144,7 @@ impl Story<'_> {
                 adds.len() == 1 || remove.origin.process == event.origin.process && other > id
             };
             let is_removed = removes.iter().any(|remove| remove.1 == Fate::Sure && saw(remove));
-            is_removed || self.has_ended(done)
+            is_removed || self.has_ended(done) || adds.len() == 1 && self.has_to_end(element, *id)
         };
         match is_in && adds.iter().all(is_out) && !self.is_plain_apart() {
             true => Err(format!("{atom} was taken away, and is there")),
@@ -169,33 +154,33 @@ impl Story<'_> {
 
     fn check_slot(&self, slot: Slot, seen: &Seen) -> Result<(), String> {
         let value = seen.slots.get(&slot).copied().unwrap_or(0);
-        let writes = { &self.done }
-            .iter()
-            .filter_map(|(_, fate, _, done)| Some((*fate, *done, *done.change.writes.get(&slot)?)));
-        let writes: Vec<(Fate, &Done, u32)> = writes.collect();
+        let writes = { &self.done }.iter().filter_map(|(id, fate, _, done)| {
+            Some((*fate, (*id, *done), *done.change.writes.get(&slot)?))
+        });
+        let writes: Vec<(Fate, (EventId, &Done), u32)> = writes.collect();
         let clears = |value: u32| {
             // Nobody sees a name that holds nothing. Once it is deleted and collected, it no longer
             // hides an earlier write of a node that was no member.
             let is_late = value == 0
                 && self.has_unmet_nodes()
-                && self.tolerance.allows(Allowance::WrittenAlone);
+                && self.world.tolerance.allows(Allowance::WrittenAlone);
             self.done.iter().any(|(.., done)| {
                 let had = done.before.slots.get(&slot) == Some(&value);
                 had && done.change.clears.contains(&slot) || is_late && done.change.deletes
             })
         };
         let told = writes.iter().filter(|(fate, ..)| *fate > Fate::Open);
-        let latest = told.max_by_key(|(_, done, _)| done.write_id);
-        let later = writes.iter().filter(|(fate, done, _)| {
+        let latest = told.max_by_key(|(_, (_, done), _)| done.write_id);
+        let later = writes.iter().filter(|(fate, (_, done), _)| {
             *fate == Fate::Open
-                && latest.is_none_or(|(_, latest, _)| done.write_id > latest.write_id)
+                && latest.is_none_or(|(_, (_, latest), _)| done.write_id > latest.write_id)
         });
         let mut right: BTreeSet<u32> = later.map(|(.., value)| *value).collect();
         let is_cleared = right.iter().any(|value| clears(*value));
         match latest {
-            Some((_, done, last))
+            Some((_, (id, done), last))
                 if !clears(*last)
-                    && !self.may_have_ended(slot, done)
+                    && !self.may_have_ended(Element::Value(slot, *last), *id, done)
                     && !self.is_settled_apart() =>
             {
                 right.insert(*last);
@@ -204,6 +189,10 @@ impl Story<'_> {
             _ => {
                 right.extend(writes.iter().map(|(.., value)| *value).chain([0]));
                 right.retain(|value| !self.is_gone(slot, *value));
+                let ended = writes.iter().filter(|(_, (id, _), value)| {
+                    *value != 0 && self.has_to_end(Element::Value(slot, *value), *id)
+                });
+                ended.for_each(|(.., value)| _ = right.remove(value));
             }
         }
         match right.contains(&value) {
@@ -227,7 +216,7 @@ impl Story<'_> {
     fn is_settled_apart(&self) -> bool {
         use_of(self.key_id) == Use::Flags
             && self.has_unmet_nodes()
-            && self.tolerance.allows(Allowance::UnmetBits)
+            && self.world.tolerance.allows(Allowance::UnmetBits)
     }
 
     /// Whether bits or registers may have lost their timestamps at nodes that had not met. Then a
@@ -235,11 +224,11 @@ impl Story<'_> {
     fn is_plain_apart(&self) -> bool {
         matches!(use_of(self.key_id), Use::Registers | Use::Bits)
             && self.has_unmet_nodes()
-            && self.tolerance.allows(Allowance::UnmetBits)
+            && self.world.tolerance.allows(Allowance::UnmetBits)
     }
 
     /// Whether a command ran on a node that another one did not know yet.
-    fn has_unmet_nodes(&self) -> bool {
+    pub(super) fn has_unmet_nodes(&self) -> bool {
         self.done.iter().any(|(.., event, _)| event.is_alone)
     }
 
@@ -254,67 +243,12 @@ impl Story<'_> {
             later.clone().any(|(other, _, event, write)| {
                 // A write need not show in the key: it may have set a deadline, or cleared a bit.
                 !done.before.atoms.is_disjoint(&write.change.adds)
-                    || self.survival.had_received(by, *other, event.origin.epoch)
+                    || self.world.survival.had_received(by, *other, event.origin.epoch)
             })
         };
         matches!(use_of(self.key_id), Use::Registers | Use::Bits)
             && self.done.iter().any(|(by, .., done)| replaces(done) && has_seen(*by, done))
-            && self.tolerance.allows(Allowance::ImpliedRemoval)
-    }
-
-    /// Whether a deadline has passed that may have covered what a command wrote to the key, or to
-    /// this member or field.
-    fn may_have_ended(&self, slot: Slot, write: &Done) -> bool {
-        let is_past = |at_ms: &u64| *at_ms <= self.now_ms;
-        let ends = |done: &Done| {
-            done.change.ends.iter().chain(done.change.slot_ends.get(&slot)).flatten().any(is_past)
-        };
-        let commands = || self.done.iter().map(|(.., done)| *done);
-        let mut seen = write.after.expires_at_ms.iter().chain(write.after.slot_ends.get(&slot));
-        let mut later = commands().skip_while(|done| !std::ptr::eq(*done, write));
-        let is_ahead = |done: &Done| {
-            let set = done.change.ends.iter().chain(done.change.slot_ends.get(&slot));
-            // One server could have run a write that has found the key before a racing EXPIRE.
-            let races = write.before.is_there && write.now_ms < done.now_ms + self.race_ms;
-            set.flatten().any(|at_ms| is_past(at_ms) && (write.now_ms < *at_ms || races))
-        };
-        let allowance = match seen.any(is_past) || later.any(ends) || commands().any(is_ahead) {
-            true => Allowance::MaybeExpired,
-            false => Allowance::MissedDeadline,
-        };
-        commands().any(ends) && (self.should_have_ended(write) || self.tolerance.allows(allowance))
-    }
-
-    /// Whether a command wrote under a deadline that has passed, and that no command has lifted.
-    fn should_have_ended(&self, done: &Done) -> bool {
-        let is_past = |at_ms: Option<u64>| at_ms.is_some_and(|at_ms| at_ms <= self.now_ms);
-        is_past(done.after.expires_at_ms)
-            && self.done.iter().all(|(.., done)| done.change.ends.is_none_or(is_past))
-    }
-
-    /// Whether what a command wrote has certainly expired. It need not have if another node has
-    /// created the key again, before the command or before the key was due. One server could have
-    /// run the command after that.
-    fn has_ended(&self, done: &Done) -> bool {
-        let sets_it = |other: &Done| other.change.ends == Some(done.after.expires_at_ms);
-        let mut since_set = self.done.iter().map(|(.., it)| *it).skip_while(|it| !sets_it(it));
-        let (mut due_ms, mut has_run) = (None, false);
-        let creates = |other: &Done| {
-            due_ms = due_ms.max(other.change.ends.flatten());
-            has_run |= std::ptr::eq(other, done);
-            !other.before.is_there
-                && other.after.is_there
-                && other.write_id.node != done.write_id.node
-                && (!has_run || Some(other.now_ms) < due_ms)
-        };
-        // With a clock that is ahead, the stamps can put a creation and the command after the end.
-        let is_after_end = self.done.iter().any(|(.., it)| {
-            !it.before.is_there
-                && it.after.is_there
-                && it.write_id < done.write_id
-                && Some(it.write_id.stamp >> 16) >= done.after.expires_at_ms
-        });
-        self.should_have_ended(done) && !since_set.any(creates) && !is_after_end
+            && self.world.tolerance.allows(Allowance::ImpliedRemoval)
     }
 
     /// Checks that each deadline was set by a command.

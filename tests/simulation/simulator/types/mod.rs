@@ -10,6 +10,7 @@ mod act;
 mod bits;
 mod entries;
 mod expect;
+mod expiry;
 mod fields;
 mod limits;
 mod list;
@@ -18,6 +19,7 @@ mod once;
 mod registers;
 mod run;
 mod scores;
+mod story;
 mod visible;
 mod witness;
 

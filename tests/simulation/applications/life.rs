@@ -1,0 +1,72 @@
+//! Some days in the life of a cluster on which all applications run at once.
+
+use super::accounts::Accounts;
+use super::features::{Features, Primary};
+use super::limiter::Limiter;
+use super::locks::Locks;
+use super::long_lived::LongLived;
+use super::meter::Meter;
+use super::presence::Presence;
+use super::queue::Queue;
+use super::scenario::{Scenario, User};
+use super::session::Session;
+use super::sliding::Sliding;
+use super::troubles::Trouble;
+
+const DAYS: usize = 3;
+
+/// The users whose keys end with the day.
+fn daily_users(scenario: &mut Scenario) -> Vec<Box<dyn User>> {
+    let mut users: Vec<Box<dyn User>> = vec![Box::new(LongLived), Box::new(Presence::default())];
+    for number in 0..3 {
+        users.push(Box::new(Limiter::new(number, &mut scenario.random)));
+        users.push(Box::new(Sliding::new(number)));
+    }
+    users.extend((0..2).map(|number| Box::new(Session::new(number)) as _));
+    users
+}
+
+/// The users whose keys last.
+fn lasting_users(features: &Features) -> Vec<Box<dyn User>> {
+    let mut users: Vec<Box<dyn User>> =
+        vec![Box::new(Meter::default()), Box::new(Accounts::default())];
+    if features.primary != Primary::None {
+        users.extend([Box::new(Locks::default()) as _, Box::new(Queue::default()) as _]);
+    }
+    users
+}
+
+/// After the first day, the nodes crash often enough for the cluster to fold their counts on the
+/// next one. A backup and the copy of a disk date from before that, and return a day later.
+pub fn live(scenario: &mut Scenario) -> Result<(), String> {
+    let (features, nodes) = (scenario.features, scenario.nodes());
+    let (mut lasting, mut backup) = (lasting_users(&features), Vec::new());
+    let copied = scenario.chance.chance(500).then(|| scenario.chance.index(nodes));
+    for day in 0..DAYS {
+        let (mut daily, now_ms) = (daily_users(scenario), scenario.now_ms());
+        let trouble = Trouble::draw(&mut scenario.chance, now_ms, &features);
+        scenario.pass_day(trouble, &mut Vec::from_iter(lasting.iter_mut().chain(&mut daily)))?;
+        if features.restores_backups {
+            scenario.restore(&backup)?;
+        }
+        match day {
+            0 => (0..2 * nodes).try_for_each(|turn| scenario.crash(turn % nodes))?,
+            1 => {
+                let is_same = |node: &usize| scenario.world.nodes[*node].copy.is_some();
+                copied
+                    .filter(is_same)
+                    .map_or(Ok(()), |it| scenario.restart_all_with_old_disk(it))?;
+            }
+            _ => {}
+        }
+        if day + 1 < DAYS {
+            if features.restores_backups {
+                backup = scenario.take_backup()?;
+            }
+            copied.filter(|_| day == 0).map_or(Ok(()), |node| scenario.copy_disk(node))?;
+            scenario.pass_night()?;
+        }
+        scenario.audit(&Vec::from_iter(&mut lasting))?;
+    }
+    Ok(())
+}

@@ -1,0 +1,189 @@
+//! Decides from the replies whether what a command wrote must have expired, may have, or must not.
+//!
+//! An element ends if a client has seen it under a deadline that has passed, unless another command
+//! has lifted that deadline in time or without knowing of it.
+
+use super::story::{Element, Fate, Story};
+use super::{Seen, Slot};
+use crate::simulator::allowances::Allowance;
+use crate::simulator::oracle::{Done, EventId};
+
+/// What a deadline belongs to.
+#[derive(Clone, Copy)]
+enum Holder {
+    Key,
+    Member(Slot),
+}
+
+impl Holder {
+    fn exists_in(self, seen: &Seen) -> bool {
+        match self {
+            Holder::Key => seen.is_there,
+            Holder::Member(slot) => self.elements(seen).any(|it| it.slot() == slot),
+        }
+    }
+
+    fn elements(self, seen: &Seen) -> impl Iterator<Item = Element> {
+        let atoms = seen.atoms.iter().map(|atom| Element::Atom(*atom));
+        let values = seen.slots.iter().map(|(slot, value)| Element::Value(*slot, *value));
+        atoms.chain(values).filter(move |it| match self {
+            Holder::Key => true,
+            Holder::Member(slot) => it.slot() == slot,
+        })
+    }
+
+    fn deadline_in(self, seen: &Seen) -> Option<u64> {
+        match self {
+            Holder::Key => seen.expires_at_ms,
+            Holder::Member(slot) => seen.slot_ends.get(&slot).copied(),
+        }
+    }
+
+    /// The deadline that a command sets or removes, if it does either.
+    fn set_by(self, done: &Done) -> Option<Option<u64>> {
+        match self {
+            Holder::Key => done.change.ends,
+            Holder::Member(slot) => done.change.slot_ends.get(&slot).copied(),
+        }
+    }
+}
+
+impl Story<'_> {
+    fn commands(&self) -> impl Iterator<Item = (EventId, &Done)> + Clone {
+        self.done.iter().map(|(id, .., done)| (*id, *done))
+    }
+
+    fn is_past(&self, at_ms: Option<u64>) -> bool {
+        at_ms.is_some_and(|at_ms| at_ms <= self.now_ms)
+    }
+
+    /// The commands whose deadlines end an element, provided that they have survived.
+    fn enders(&self, element: Element, written: EventId) -> impl Iterator<Item = EventId> {
+        let write = self.commands().find(|(id, _)| *id == written).map(|(_, done)| done);
+        let holders = [Holder::Key, Holder::Member(element.slot())];
+        let pairs = self.commands().flat_map(move |it| holders.map(|holder| (it, holder)));
+        let ends = move |((id, done), holder): &((EventId, &Done), Holder)| {
+            let Some(Some(at_ms)) = holder.set_by(done) else { return false };
+            let is_seen_under = |(_, it): (EventId, &Done)| {
+                [&it.before, &it.after]
+                    .into_iter()
+                    .any(|seen| element.is_in(seen) && holder.deadline_in(seen) == Some(at_ms))
+            };
+            // A write that has found what the deadline's command had found has gone to the same key.
+            let is_beside = |write: &Done| {
+                write.now_ms < at_ms
+                    && holder.elements(&write.before).any(|it| it.is_in(&done.before))
+            };
+            let is_covered = || {
+                (self.commands().any(is_seen_under) || write.is_some_and(is_beside))
+                    && !write.is_some_and(|write| self.is_created_apart(*holder, write, done))
+            };
+            self.is_past(Some(at_ms))
+                && (element.is_in(&done.after) || is_covered())
+                && !self.may_be_lifted(*holder, *id, done)
+        };
+        pairs.filter(ends).map(|((id, _), _)| id)
+    }
+
+    /// Whether a write may have gone to a key or member that was created again, unseen by `setter`.
+    fn is_created_apart(&self, holder: Holder, write: &Done, setter: &Done) -> bool {
+        self.commands().any(|(_, it)| {
+            !holder.exists_in(&it.before)
+                && it.write_id <= write.write_id
+                && holder
+                    .elements(&it.after)
+                    .any(|it| it.is_in(&write.after) && !it.is_in(&setter.after))
+        })
+    }
+
+    /// Whether another command may have kept the deadline that `setter` has set from passing.
+    fn may_be_lifted(&self, holder: Holder, id: EventId, setter: &Done) -> bool {
+        let mut at_ms = holder.set_by(setter).flatten().unwrap_or_default();
+        let mut later: Vec<_> = self.commands().filter(|(other, _)| *other != id).collect();
+        later.sort_by_key(|(_, done)| done.write_id);
+        let mut extended = vec![id];
+        for (other, done) in later {
+            let is_created = !holder.exists_in(&done.before) && holder.exists_in(&done.after);
+            let is_after_end =
+                done.now_ms >= at_ms && extended.iter().all(|it| self.world.has_seen(other, *it));
+            let is_replaced = self.world.has_seen(id, other) || done.write_id < setter.write_id;
+            match holder.set_by(done) {
+                _ if is_after_end => {}
+                _ if is_created && done.now_ms < at_ms && !is_replaced => return true,
+                None => {}
+                Some(_) if is_replaced => {}
+                Some(next_ms) if !self.is_past(next_ms) => return true,
+                Some(next_ms) => {
+                    at_ms = at_ms.max(next_ms.unwrap_or_default());
+                    extended.push(other);
+                }
+            }
+        }
+        false
+    }
+
+    /// Whether an element has certainly expired.
+    pub(super) fn has_to_end(&self, element: Element, written: EventId) -> bool {
+        let is_sure =
+            |id| self.done.iter().any(|(other, fate, ..)| (*other, *fate) == (id, Fate::Sure));
+        let are_all_sure = || self.done.iter().all(|(_, fate, ..)| *fate == Fate::Sure);
+        self.enders(element, written).any(is_sure) && are_all_sure() && !self.has_unmet_nodes()
+    }
+
+    /// Whether a deadline has passed that may have covered an element.
+    pub(super) fn may_have_ended(&self, element: Element, written: EventId, write: &Done) -> bool {
+        let (slot, is_past) = (element.slot(), |at_ms: &u64| *at_ms <= self.now_ms);
+        let ends = |done: &Done| {
+            done.change.ends.iter().chain(done.change.slot_ends.get(&slot)).flatten().any(is_past)
+        };
+        let commands = || self.commands().map(|(_, done)| done);
+        let mut seen = write.after.expires_at_ms.iter().chain(write.after.slot_ends.get(&slot));
+        let mut later = self.commands().filter(|(id, _)| *id >= written).map(|(_, done)| done);
+        let is_ahead = |done: &Done| {
+            let set = done.change.ends.iter().chain(done.change.slot_ends.get(&slot));
+            // One server could have run a write that has found the key before a racing EXPIRE.
+            let races = write.before.is_there && write.now_ms < done.now_ms + self.race_ms;
+            set.flatten().any(|at_ms| is_past(at_ms) && (write.now_ms < *at_ms || races))
+        };
+        let allowance = match seen.any(is_past) || later.any(ends) || commands().any(is_ahead) {
+            true => Allowance::MaybeExpired,
+            false => Allowance::MissedDeadline,
+        };
+        commands().any(ends)
+            && (self.should_have_ended(write)
+                || self.enders(element, written).next().is_some()
+                || self.world.tolerance.allows(allowance))
+    }
+
+    /// Whether a command wrote under a deadline that has passed, and that no command has lifted.
+    fn should_have_ended(&self, done: &Done) -> bool {
+        let is_past = |at_ms: Option<u64>| at_ms.is_some_and(|at_ms| at_ms <= self.now_ms);
+        is_past(done.after.expires_at_ms)
+            && self.done.iter().all(|(.., done)| done.change.ends.is_none_or(is_past))
+    }
+
+    /// Whether what a command wrote has certainly expired. It need not have if another node has
+    /// created the key again, before the command or before the key was due. One server could have
+    /// run the command after that.
+    pub(super) fn has_ended(&self, done: &Done) -> bool {
+        let sets_it = |other: &Done| other.change.ends == Some(done.after.expires_at_ms);
+        let mut since_set = self.done.iter().map(|(.., it)| *it).skip_while(|it| !sets_it(it));
+        let (mut due_ms, mut has_run) = (None, false);
+        let creates = |other: &Done| {
+            due_ms = due_ms.max(other.change.ends.flatten());
+            has_run |= std::ptr::eq(other, done);
+            !other.before.is_there
+                && other.after.is_there
+                && other.write_id.node != done.write_id.node
+                && (!has_run || Some(other.now_ms) < due_ms)
+        };
+        // With a clock that is ahead, the stamps can put a creation and the command after the end.
+        let is_after_end = self.done.iter().any(|(.., it)| {
+            !it.before.is_there
+                && it.after.is_there
+                && it.write_id < done.write_id
+                && Some(it.write_id.stamp >> 16) >= done.after.expires_at_ms
+        });
+        self.should_have_ended(done) && !since_set.any(creates) && !is_after_end
+    }
+}
