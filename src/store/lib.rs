@@ -27,7 +27,7 @@ pub use changes::{
     BackupReader, BackupState, CollectionId, CollectionStep, ConfirmedBySide, ConfirmedGarbage,
     Contests, Converter, DrainExtent, DrainTarget, Drained, EndedGcEpoch, ExpiredKey, Extent,
     FoldScan, Foldable, GarbageMeter, LargeKey, LoadPartition, LoadedState, Loader, NameScan,
-    NoMoment, NotMerged, OldNames, Readers, Restorer, Saver, ScopeStates, States,
+    NoMoment, NotMerged, OldNames, Readers, Repair, Restorer, Saver, ScopeStates, States,
     TombstoneCollector,
 };
 pub use forms::{AccessError, AtomicCounter, StringEncoding};
@@ -35,11 +35,11 @@ pub use key::{FUNCTIONS, KeyRef, TOKENS, is_hidden};
 pub use locks::{Overrun, ScriptsBlocked};
 pub use scope::{Author, Keys, Mode, Scope, ScopeWatchers};
 pub use table::{
-    Allowance, Amendment, CHUNK_KEYS, ChangeHistory, Claim, ClaimKind, Claims, Conflict,
-    CountedMemory, Digests, Expirer, Increment, Keyspace, KeyspaceStats, ListedKey, Lookahead,
-    MERGING_MS, MINUTE_MS, MemoryUse, POP_RECORD_MS, PURGE_STEP, PopSource, PoppedElement,
-    RECORD_HEAD_BYTES, RecordingMemory, RecordingStatus, ServedTenure, SlotDropper, SlotSet,
-    TokenRecord, TokenState, TokenUsage, Tokens, Watchers, use_few_shards,
+    Allowance, CHUNK_KEYS, ChangeHistory, Claim, ClaimKind, Claims, Conflict, CountedMemory,
+    Digests, Expirer, Increment, Keyspace, KeyspaceStats, ListedKey, Lookahead, MERGING_MS,
+    MINUTE_MS, MemoryUse, POP_RECORD_MS, PURGE_STEP, PopSource, PoppedElement, RECORD_HEAD_BYTES,
+    RecordingMemory, RecordingStatus, ServedTenure, SlotDropper, SlotSet, TokenRecord, TokenState,
+    TokenUsage, Tokens, Watchers, use_few_shards,
 };
 pub use watchers::{
     BlockedConsumer, BlockedOperation, BlockedRead, Observer, Requester, ScoreEnd, Served,

@@ -7,7 +7,7 @@
 use super::OldNames;
 use crate::forms::{DIRTY, EXPIRED, Entry, HAS_TOMBSTONES};
 use crate::key::KeyRef;
-use crate::table::{Amendment, EntrySummary, Keyspace, ListedKey, Shard, db_of};
+use crate::table::{EntrySummary, Keyspace, ListedKey, Shard, db_of};
 use headcount_base::{Name, Tag};
 use headcount_crdt::{Adoption, Dropped, Due, GcEpoch, Key, Postponed};
 use smallvec::SmallVec;
@@ -285,9 +285,7 @@ impl TombstoneCollector<'_> {
                 false => due.on_side(),
             };
         }
-        let postponed = self.record_reset(key, state, now_ms, |state| {
-            state.reset_expired(now_ms, due, self.keyspace.gc_epoch(), passed_ms)
-        });
+        let postponed = state.reset_expired(now_ms, due, self.keyspace.gc_epoch(), passed_ms);
         let had_member_tombstones = state.has_member_tombstones() || due.is_rest();
         let mut dropped = state.collect(now_ms, due, |id| is_whole && is_young(id), &[]);
         let has_offers = state.collect_offers((passed_ms, now_ms), is_young, &mut dropped);
@@ -300,36 +298,13 @@ impl TombstoneCollector<'_> {
         // confirmed one more batch.
         let waits = is_unused && had_member_tombstones && self.keyspace.has_peers();
         if is_unused && !waits {
-            self.record_reset(key, state, now_ms, |state| state.reset_unused_deadlines(now_ms));
+            state.reset_unused_deadlines(now_ms);
         }
         let is_unfinished = has_offers
             || postponed != Postponed::Nothing
             || side.is_none() && due.rest().is_none() && state.has_member_tombstones();
         let resets = postponed == Postponed::Reset || is_unused;
         (Collected { resets, waits, is_unfinished }, dropped)
-    }
-
-    /// Runs `reset`, and records what it has changed if a test asks for amendments.
-    fn record_reset<R>(
-        self,
-        key: KeyRef<'_>,
-        state: &mut Key,
-        now_ms: u64,
-        reset: impl FnOnce(&mut Key) -> R,
-    ) -> R {
-        let before = self.keyspace.amendments.are_recorded().then(|| state.clone());
-        let result = reset(state);
-        if let Some(before) = before.filter(|before| before != state) {
-            let (name, after) = (Name::from_slice(key.name), state.clone());
-            self.keyspace.amendments.record(Amendment {
-                db: key.db,
-                name,
-                before,
-                after,
-                collected_ms: Some(now_ms),
-            });
-        }
-        result
     }
 
     /// Number of changes that garbage collection has made and that peers have to receive. The

@@ -3,78 +3,90 @@
 
 use crate::forms::{Entry, HAS_TOMBSTONES, NEVER_EXPIRES, PARTLY_DIRTY, VISIBLE};
 use crate::key::KeyRef;
-use crate::table::{Amendment, EntrySummary, Keyspace, Shard};
-use crate::table::{Cause, Change};
+use crate::table::{Cause, Change, EntrySummary, Keyspace, Shard};
+use headcount_base::Tag;
 use headcount_crdt::{Adoption, Field, Incarnation, Key, Score, Write};
 
 /// How many of the incarnations that were set aside last a merge searches for an expired offer.
 const RECENT_MAX: usize = 16;
 
+/// A write that a node makes by itself when it merges a peer's state of a key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Repair {
+    /// Deletes the expired incarnations that the peer has created again.
+    DeleteOutlived,
+    /// Amends the fields and scores that the peer has created again.
+    AmendRecreated,
+    /// Keeps the deadline of a string from an update that loses to it in the merge.
+    OverruleStaleUpdates,
+    /// Lets incarnations adopt the deadlines that have missed them.
+    AdoptDeadlines,
+}
+
+impl Repair {
+    /// All repairs, in the order in which a node makes them before and after the merge itself.
+    pub const BEFORE_MERGE: [Repair; 3] =
+        [Repair::DeleteOutlived, Repair::AmendRecreated, Repair::OverruleStaleUpdates];
+    pub const AFTER_MERGE: [Repair; 1] = [Repair::AdoptDeadlines];
+
+    /// Repairs a whole key, and returns whether it has changed. `stable` has the deadlines of its
+    /// causally stable incarnations.
+    pub fn apply(self, mine: &mut Key, theirs: &Key, stable: &[Tag], write: &Write) -> bool {
+        match self {
+            Repair::DeleteOutlived => mine.delete_outlived(write, theirs, stable),
+            Repair::AmendRecreated => {
+                mine.amend_recreated::<Field>(write, theirs)
+                    | mine.amend_recreated::<Score>(write, theirs)
+            }
+            Repair::OverruleStaleUpdates => mine.overrule_stale_updates(write, theirs),
+            Repair::AdoptDeadlines => {
+                mine.adopt_deadlines(write, Adoption::Cautious, std::iter::empty())
+            }
+        }
+    }
+}
+
 impl Keyspace {
-    /// Deletes the expired incarnations that `theirs` has created again, before it is merged.
-    pub(super) fn delete_outlived(
+    /// Makes a repair for the merge of `theirs`. Most merges need none, which shows without
+    /// expanding the entry to a whole key.
+    #[inline]
+    pub(super) fn repair(
         &self,
+        repair: Repair,
         shard: &mut Shard,
         key: KeyRef<'_>,
         theirs: &Key,
         now_ms: u64,
     ) {
-        let Some(entry) = shard.find(key.hash, key.name) else { return };
-        let (me, stable) = (self.me(), shard.stable_deadlines_of(key.hash, self.me()));
-        let is_later = |theirs: &Incarnation| {
-            let mine = entry.deadline_of(theirs.id(), me);
-            mine.is_some_and(|mine| theirs.is_created_after(&mine) && !mine.is_among(&stable))
+        let Some(entry) = shard.find(key.hash, key.name).filter(|_| self.has_peers()) else {
+            return;
         };
-        if self.has_peers() && theirs.incarnations().iter().any(is_later) {
+        let (me, mut all) = (self.me(), theirs.incarnations().iter());
+        let stable = || shard.stable_deadlines_of(key.hash, me);
+        let is_needed = match repair {
+            Repair::DeleteOutlived => all.any(|theirs| {
+                let mine = entry.deadline_of(theirs.id(), me);
+                mine.is_some_and(|mine| theirs.is_created_after(&mine) && !mine.is_among(&stable()))
+            }),
+            Repair::AmendRecreated => all.any(|theirs| may_have_recreated(entry, theirs, now_ms)),
+            Repair::OverruleStaleUpdates => all.any(|theirs| {
+                let mine = || entry.deadline_of(theirs.id(), me).map(|mine| mine.tag());
+                theirs.has_deadline_of_update()
+                    || theirs.counter().base().get().is_some()
+                        && mine() > Some(theirs.deadline().tag())
+            }),
+            // Only the entry knows the incarnations that it has set aside.
+            Repair::AdoptDeadlines => {
+                return self.adopt_deadlines(shard, key, Adoption::Cautious, now_ms);
+            }
+        };
+        if is_needed {
+            let stable = stable();
             self.amend(shard, key, now_ms, |entry, state, write| {
-                entry.recall_for_merge(state, theirs);
-                state.delete_outlived(write, theirs, &stable)
-            });
-        }
-    }
-
-    /// Amends the fields and scores that `theirs` has created again, before it is merged.
-    pub(super) fn amend_recreated(
-        &self,
-        shard: &mut Shard,
-        key: KeyRef<'_>,
-        theirs: &Key,
-        now_ms: u64,
-    ) {
-        let Some(entry) = shard.find(key.hash, key.name) else { return };
-        let has_garbage = entry.flags.has(HAS_TOMBSTONES) || entry.first_expiry_ms() <= now_ms;
-        let may_conflict = |theirs: &Incarnation| {
-            theirs.members::<Field>().is_some_and(|it| has_garbage || it.may_amend_live(now_ms))
-                || theirs
-                    .members::<Score>()
-                    .is_some_and(|it| has_garbage || it.may_amend_live(now_ms))
-        };
-        if self.has_peers() && theirs.incarnations().iter().any(may_conflict) {
-            self.amend(shard, key, now_ms, |_, state, write| {
-                state.amend_recreated::<Field>(write, theirs)
-                    | state.amend_recreated::<Score>(write, theirs)
-            });
-        }
-    }
-
-    /// Keeps the deadline of a string from an update that loses to it in the merge of `theirs`.
-    pub(super) fn overrule_stale_updates(
-        &self,
-        shard: &mut Shard,
-        key: KeyRef<'_>,
-        theirs: &Key,
-        now_ms: u64,
-    ) {
-        let Some(entry) = shard.find(key.hash, key.name) else { return };
-        let may_conflict = |theirs: &Incarnation| {
-            let mine = || entry.deadline_of(theirs.id(), self.me()).map(|mine| mine.tag());
-            theirs.has_deadline_of_update()
-                || theirs.counter().base().get().is_some() && mine() > Some(theirs.deadline().tag())
-        };
-        if self.has_peers() && theirs.incarnations().iter().any(may_conflict) {
-            self.amend(shard, key, now_ms, |entry, state, write| {
-                entry.recall_for_merge(state, theirs);
-                state.overrule_stale_updates(write, theirs)
+                if repair != Repair::AmendRecreated {
+                    entry.recall_for_merge(state, theirs);
+                }
+                repair.apply(state, theirs, &stable, write)
             });
         }
     }
@@ -144,7 +156,6 @@ impl Keyspace {
         let Some(position) = shard.position(key.hash, key.name) else { return false };
         let Some((entry, dirty)) = shard.at_to_change(position) else { return false };
         let before = EntrySummary::of(entry);
-        let recorded = self.amendments.are_recorded().then(|| entry.to_full_key(self.me()));
         let mut state = entry.take_key(self.me());
         let has_changed = edit(entry, &mut state, &self.write(now_ms));
         // The next command has to win over the tags that `edit` has derived from others.
@@ -154,17 +165,14 @@ impl Keyspace {
             entry.flags.lower(PARTLY_DIRTY);
             self.mark(self.lock_of(key), dirty, key.hash, entry);
         }
-        if let Some(before) = recorded.filter(|_| has_changed) {
-            let (name, after) = (entry.name.clone(), entry.to_full_key(self.me()));
-            self.amendments.record(Amendment {
-                db: key.db,
-                name,
-                before,
-                after,
-                collected_ms: None,
-            });
-        }
         self.conclude(shard, (key, position), Change::unseen(Cause::Upkeep, before), now_ms);
         has_changed
     }
+}
+
+/// Whether `theirs` may have created a field or score again that the entry has, or has had.
+fn may_have_recreated(entry: &Entry, theirs: &Incarnation, now_ms: u64) -> bool {
+    let has_garbage = || entry.flags.has(HAS_TOMBSTONES) || entry.first_expiry_ms() <= now_ms;
+    theirs.members::<Field>().is_some_and(|it| has_garbage() || it.may_amend_live(now_ms))
+        || theirs.members::<Score>().is_some_and(|it| has_garbage() || it.may_amend_live(now_ms))
 }

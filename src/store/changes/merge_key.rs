@@ -1,14 +1,15 @@
 //! Merges a state as a whole key, which is possible for every state and every form.
 
+use super::Repair;
 use super::merge::{MergeOutcome, Readers};
 use crate::forms::{DIRTY, Entry, PARTLY_DIRTY, STALE, State};
 use crate::key::KeyRef;
 use crate::table::{Cause, Change, EntrySummary, Keyspace, Shard};
 use headcount_base::{Replica, Tag};
-use headcount_crdt::{Adoption, Incarnation, Key};
+use headcount_crdt::{Incarnation, Key};
 
 impl Keyspace {
-    /// Merges a state as a whole key, with the amendments that it needs.
+    /// Merges a state as a whole key, with the repairs that it needs.
     pub(super) fn merge_key(
         &self,
         key: KeyRef<'_>,
@@ -18,11 +19,13 @@ impl Keyspace {
     ) -> MergeOutcome {
         self.purge_in_steps(key, now_ms);
         let mut shard = self.shard(self.lock_of(key)).write();
-        self.delete_outlived(&mut shard, key, theirs, now_ms);
-        self.amend_recreated(&mut shard, key, theirs, now_ms);
-        self.overrule_stale_updates(&mut shard, key, theirs, now_ms);
+        for repair in Repair::BEFORE_MERGE {
+            self.repair(repair, &mut shard, key, theirs, now_ms);
+        }
         let merged = self.merge_locked(&mut shard, key, theirs, readers, now_ms);
-        self.adopt_deadlines(&mut shard, key, Adoption::Cautious, now_ms);
+        for repair in Repair::AFTER_MERGE {
+            self.repair(repair, &mut shard, key, theirs, now_ms);
+        }
         self.after_merge(&mut shard, key, |visit| theirs.for_each_member_name(visit), now_ms);
         // A deadline alone has revived a value here that peers may have dropped. Unless they get
         // the value, they take the deadline for that of a deleted key, and reset it on all nodes.

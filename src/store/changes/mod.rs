@@ -31,6 +31,7 @@ pub use collect::{
     CollectionStep, ConfirmedBySide, ConfirmedGarbage, ExpiredKey, TombstoneCollector,
 };
 pub use contests::Contests;
+pub use deadline_rules::Repair;
 pub use drain::{DrainExtent, DrainTarget, Drained};
 pub use folding::{FoldScan, Foldable};
 pub use garbage_meter::GarbageMeter;

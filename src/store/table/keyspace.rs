@@ -1,6 +1,5 @@
 //! All databases of a node.
 
-use super::amendments::Amendments;
 use super::claims::Claims;
 use super::deferred_frees::DeferredFrees;
 use super::dropped_slots::SlotDropper;
@@ -77,7 +76,6 @@ pub struct Keyspace {
     pub(crate) unflushed: CachePadded<UnflushedShards>,
     /// What the node derives from the tokens of ONCE.
     pub once: TokenState,
-    pub amendments: Amendments,
     pub quorum_keys: QuorumKeys,
     pub(crate) popped: PoppedElements,
     /// The backups that are being read.
@@ -131,7 +129,6 @@ impl Keyspace {
             gc: GcState::default(),
             unflushed: CachePadded::default(),
             once: TokenState::default(),
-            amendments: Amendments::default(),
             active_writers: Mutex::default(),
             quorum_keys: QuorumKeys::default(),
             popped: PoppedElements::default(),

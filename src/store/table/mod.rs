@@ -4,7 +4,6 @@
 //! of that a node needs.
 
 mod account;
-mod amendments;
 mod change;
 mod claims;
 mod deferred_frees;
@@ -44,7 +43,6 @@ mod unflushed;
 mod watched;
 mod write_signal;
 
-pub use amendments::Amendment;
 pub(crate) use change::{Cause, Change};
 pub use claims::{Claim, ClaimKind, Claims, Conflict};
 pub(crate) use claims::{Contestable, Created, RING_CLAIMS, ScriptRead, ValueVersion};

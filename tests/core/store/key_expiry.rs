@@ -5,9 +5,9 @@ use crate::support::collecting::Collecting;
 use crate::support::mesh::{Mesh, START_MS};
 use headcount_base::Stamp;
 use headcount_crdt::wire::Encoder;
-use headcount_crdt::{Adoption, Deadline, Field, Key, Score, Write};
+use headcount_crdt::{Deadline, Key, Write};
 use headcount_store::{
-    DrainExtent, DrainTarget, KeyRef, Keyspace, MemberDeadline, Missing, Mode, Scope,
+    DrainExtent, DrainTarget, KeyRef, Keyspace, MemberDeadline, Missing, Mode, Repair, Scope,
 };
 
 /// Drains the only changed key of a node, and returns its delta with the encoded length.
@@ -23,12 +23,10 @@ pub fn drain(node: &Keyspace, target: DrainTarget, now_ms: u64) -> (Key, usize) 
 /// Merges whole keys, with the writes that a node makes by itself before and after a merge.
 pub fn merge_and_amend(mine: &mut Key, theirs: &Key, write: &Write) {
     mine.purge_expired(write.now_ms, write.tombstones);
-    mine.delete_outlived(write, theirs, &[]);
-    mine.amend_recreated::<Field>(write, theirs);
-    mine.amend_recreated::<Score>(write, theirs);
+    Repair::BEFORE_MERGE.into_iter().for_each(|it| _ = it.apply(mine, theirs, &[], write));
     mine.merge(theirs, write.tombstones);
     mine.purge_expired(write.now_ms, write.tombstones);
-    mine.adopt_deadlines(write, Adoption::Cautious, std::iter::empty());
+    Repair::AFTER_MERGE.into_iter().for_each(|it| _ = it.apply(mine, theirs, &[], write));
 }
 
 fn expire_in(mesh: &Mesh, node: usize, ms: u64) {

@@ -3,10 +3,10 @@
 use crate::support::collecting::Collecting;
 use crate::support::commands::DATABASES;
 use crate::support::drains::Drains;
-use headcount_base::{KEY_SLOTS, Name, Replica, Stamp, key_slot};
+use headcount_base::{KEY_SLOTS, Name, Replica, Stamp, Tag, key_slot};
 use headcount_crdt::wire::{Decoder, Encoder};
-use headcount_crdt::{HeldAmounts, Incarnation, Key, Tombstones};
-use headcount_store::{ChangeHistory, KeyRef, Keyspace, Mode, Readers, Scope, SlotSet};
+use headcount_crdt::{HeldAmounts, Incarnation, Key, Tombstones, Write};
+use headcount_store::{ChangeHistory, KeyRef, Keyspace, Mode, Readers, Repair, Scope, SlotSet};
 use proptest::prelude::*;
 use std::collections::{BTreeMap, VecDeque};
 
@@ -186,7 +186,6 @@ fn merge(node: &Keyspace, key: KeyRef<'_>, theirs: &Key, now_ms: u64) -> bool {
     let mut expected = held().unwrap_or_default();
     let has_stable = node.states().get(key.db, key.name).unwrap_or_default() != expected;
     let before = expected.fingerprint(key.name, now_ms);
-    node.amendments.take();
 
     let mut batch = Encoder::new(Stamp::at_ms(now_ms));
     batch.key(theirs);
@@ -194,17 +193,15 @@ fn merge(node: &Keyspace, key: KeyRef<'_>, theirs: &Key, now_ms: u64) -> bool {
     let decoded = Decoder::new(&bytes).expect("a batch").state().expect("a state");
     node.observe(decoded.max_stamp());
     let merged = node.merge_state(key, &decoded, Readers::Possible, now_ms);
-    // Before the merge the node may delete what has expired, and after it adopt a deadline.
-    let mut amendments = node.amendments.take().into_iter().peekable();
-    let is_amended = amendments.peek().is_some();
-    let mut amend = |state: &mut Key| {
-        amendments.next_if(|it| it.before == *state).into_iter().for_each(|it| *state = it.after);
+    let write = Write::new(now_ms, Tag::new(node.last_stamp(), node.me()), Tombstones::KEEP);
+    let repair = |state: &mut Key, repairs: &[Repair]| {
+        repairs.iter().filter(|repair| repair.apply(state, theirs, &[], &write)).count() > 0
     };
-    amend(&mut expected);
+    let mut is_amended = repair(&mut expected, &Repair::BEFORE_MERGE);
     let is_whole = expected.merge(theirs, Tombstones::KEEP);
     expected.remove_repeated_entries(theirs, Tombstones::KEEP);
     expected.purge_expired(now_ms, Tombstones::KEEP);
-    amend(&mut expected);
+    is_amended |= repair(&mut expected, &Repair::AFTER_MERGE);
     // The store replaces a causally stable incarnation that a peer has created again.
     if !has_stable {
         assert_eq!((held().unwrap_or_default(), merged.whole), (expected.clone(), is_whole));
