@@ -36,6 +36,8 @@ pub enum Bug {
     FoldNotConfirmed,
     /// The proposal of a fold survives a concurrent deletion of its counter.
     ProposalOutlivesDeletion,
+    /// A fold takes the counter cells of commands that ONCE has run twice.
+    FoldIgnoresRepeats,
     /// A repeated command counts although another of its runs has been reset (O1).
     ResetRunIgnored,
     /// What was handed out twice, because a count came before its token, is not refunded (O5).
@@ -120,6 +122,8 @@ pub enum Bug {
     MovedWithoutConsent,
     /// Tombstones are collected although members may still hold keys of slots that have moved.
     CollectsDuringMoves,
+    /// A group that gets slots does not learn what was collected in them, so it admits old backups.
+    CollectedNotMoved,
     /// A new recorder does not compare the members that exist already (E1).
     EventsNotComparedAtFirst,
     /// A member is not compared again when another node's event for it arrives (E1).
@@ -180,7 +184,7 @@ pub enum Bug {
 
 thread_local! {
     static PLANTED: Cell<Option<Bug>> = const { Cell::new(None) };
-static ASSERTS_RULES: Cell<bool> = const { Cell::new(true) };
+    static ASSERTS_RULES: Cell<bool> = const { Cell::new(true) };
 }
 
 /// Plants a defect in everything that this thread runs from now on. `None` removes it. The rules

@@ -76,7 +76,9 @@ impl MembershipView {
 
     /// Whether a node is in another group, while slots are moving to the group of this one.
     pub(crate) fn may_give_slots(&self, node: NodeId) -> bool {
-        !self.is_in_my_group(node) && self.slot_map.is_moving_to(self.slot_map.group_of(self.me))
+        !self.is_in_my_group(node)
+            && self.slot_map.is_moving_to(self.slot_map.group_of(self.me))
+            && !headcount_base::is_planted!(CollectedNotMoved)
     }
 
     pub(crate) fn are_in_one_group(&self, one: NodeId, other: NodeId) -> bool {

@@ -94,7 +94,11 @@ impl Retries<'_> {
     /// fold of their counter cells for a flush (O1).
     #[inline]
     pub fn writers(self) -> Vec<Replica> {
-        self.keyspace.once.repeats.writers()
+        if is_planted!(FoldIgnoresRepeats) {
+            Vec::new()
+        } else {
+            self.keyspace.once.repeats.writers()
+        }
     }
 
     /// Derives the facts from the notes of one token.

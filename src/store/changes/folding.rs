@@ -5,7 +5,7 @@ use super::entry_cursor::EntryCursor;
 use crate::forms::Entry;
 use crate::key::{KeyRef, TOKENS};
 use crate::table::Keyspace;
-use headcount_base::{Name, Replica};
+use headcount_base::{Name, Replica, is_planted};
 use headcount_crdt::{Fold, FoldStep};
 
 /// The number of members that are read or changed under one lock.
@@ -30,7 +30,7 @@ impl Foldable {
         let Foldable { db, name, members } = self;
         let key = KeyRef::new(*db, name);
         // A fold resets cells, which would look as if a client had taken the runs in them (O1).
-        if !keyspace.once.repeats.has_key(key) {
+        if !keyspace.once.repeats.has_key(key) || is_planted!(FoldIgnoresRepeats) {
             keyspace
                 .edit_invisibly(key, now_ms, |state, write| state.fold(write, step, fold, members));
         }
