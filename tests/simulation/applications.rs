@@ -27,6 +27,9 @@ use scenario::{Scenario, User};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use troubles::Trouble;
 
+/// The number of seeds with which all applications run together.
+const LIFE_SEEDS: u64 = 12;
+
 /// Plays a scenario. An error describes a wrong reply or a panic, and what had happened until then.
 fn play(
     seed: u64,
@@ -94,7 +97,7 @@ fn explore(count: u64, run: fn(u64) -> Result<(), String>) {
 
 #[test]
 fn all_applications_get_right_replies_whatever_is_turned_on() {
-    explore(12, run_all);
+    explore(LIFE_SEEDS, run_all);
 }
 
 #[test]
@@ -138,5 +141,23 @@ fn each_rule_of_expiry_is_needed() {
         let seed = found.unwrap_or_else(|| panic!("no seed finds {bug:?}"));
         println!("seed {seed} finds {bug:?}");
         assert_eq!(run(seed), Ok(()), "seed {seed} fails without {bug:?}, too");
+    }
+}
+
+/// Each of these has given wrong sums to applications on real servers.
+#[cfg(debug_assertions)]
+#[test]
+fn the_usual_seeds_find_each_wrong_sum_of_the_past() {
+    use headcount_base::planted::{Bug, plant};
+    // The search begins at a seed that has found the defect before.
+    for (bug, first) in
+        [(Bug::OldStateMerges, 0), (Bug::FoldIgnoresRepeats, 0), (Bug::CollectedNotMoved, 0)]
+    {
+        plant(Some(bug));
+        let mut seeds = (first..first + LIFE_SEEDS).map(|seed| seed % LIFE_SEEDS);
+        let found = seeds.find_map(|seed| Some((seed, run_all(seed).err()?)));
+        plant(None);
+        let (seed, error) = found.unwrap_or_else(|| panic!("no seed finds {bug:?}"));
+        println!("seed {seed} finds {bug:?}: {}", error.lines().next().unwrap_or_default());
     }
 }

@@ -13,6 +13,7 @@ use headcount_testkit::random::Random;
 use std::collections::BTreeMap;
 
 const COUNTS: usize = 120;
+const FEEDS: usize = 6;
 
 struct Run {
     cluster: SimulatedCluster,
@@ -212,29 +213,22 @@ fn wait_while_loading(cluster: &mut SimulatedCluster, node: usize) {
     }
 }
 
-fn check_seeds(feeds: usize) {
-    let run = |seed| Run { deliveries: vec![BTreeMap::new(); feeds], ..Run::new(seed) };
+#[test]
+fn each_increment_is_billed_once_and_each_entry_of_a_stream_is_delivered_once() {
+    let run = |seed| Run { deliveries: vec![BTreeMap::new(); FEEDS], ..Run::new(seed) };
     let failure = |seed| run(seed).finish().err().map(|it| format!("HEADCOUNT_SEED={seed}: {it}"));
     let failures: Vec<String> = seeds(12).filter_map(failure).collect();
     assert!(failures.is_empty(), "{}", failures.join("\n\n"));
 }
 
-#[test]
-fn each_increment_is_billed_once() {
-    check_seeds(0);
-}
-
-#[test]
-fn each_entry_of_a_stream_is_counted_and_delivered_once() {
-    check_seeds(6);
-}
-
 #[cfg(debug_assertions)]
 #[test]
 fn planted_defects_of_folding_are_found() {
-    for bug in [Bug::FoldNotConfirmed, Bug::ProposalOutlivesDeletion] {
+    // The search begins at a seed that has found the defect before.
+    for (bug, first) in [(Bug::FoldNotConfirmed, 0), (Bug::ProposalOutlivesDeletion, 3)] {
         planted::plant(Some(bug));
-        assert!((0..50).any(|seed| Run::new(seed).finish().is_err()), "{bug:?}");
+        let found = (first..first + 50).find(|seed| Run::new(*seed).finish().is_err());
+        println!("seed {} finds {bug:?}", found.unwrap_or_else(|| panic!("no seed finds {bug:?}")));
     }
     planted::plant(None);
 }
