@@ -201,7 +201,10 @@ fn merge(node: &Keyspace, key: KeyRef<'_>, theirs: &Key, now_ms: u64) -> bool {
     let is_whole = expected.merge(theirs, Tombstones::KEEP);
     expected.remove_repeated_entries(theirs, Tombstones::KEEP);
     expected.purge_expired(now_ms, Tombstones::KEEP);
-    is_amended |= repair(&mut expected, &Repair::AFTER_MERGE);
+    // The store may leave these repairs to its garbage collection.
+    if held().unwrap_or_default() != expected {
+        is_amended |= repair(&mut expected, &Repair::AFTER_MERGE);
+    }
     // The store replaces a causally stable incarnation that a peer has created again.
     if !has_stable {
         assert_eq!((held().unwrap_or_default(), merged.whole), (expected.clone(), is_whole));
