@@ -150,14 +150,19 @@ fn each_rule_of_expiry_is_needed() {
 fn the_usual_seeds_find_each_wrong_sum_of_the_past() {
     use headcount_base::planted::{Bug, plant};
     // The search begins at a seed that has found the defect before.
-    for (bug, first) in
-        [(Bug::OldStateMerges, 0), (Bug::FoldIgnoresRepeats, 0), (Bug::CollectedNotMoved, 0)]
-    {
+    for (bug, symptom, first) in [
+        (Bug::OldStateMerges, "and the ledger", 0),
+        (Bug::FoldIgnoresRepeats, "and the ledger", 1),
+        (Bug::CollectedNotMoved, "is back", 0),
+    ] {
         plant(Some(bug));
         let mut seeds = (first..first + LIFE_SEEDS).map(|seed| seed % LIFE_SEEDS);
-        let found = seeds.find_map(|seed| Some((seed, run_all(seed).err()?)));
+        let found = seeds.find(|seed| {
+            let error = run_all(*seed).err().unwrap_or_default();
+            println!("{bug:?}, seed {seed}: {}", error.lines().next().unwrap_or_default());
+            error.contains(symptom)
+        });
         plant(None);
-        let (seed, error) = found.unwrap_or_else(|| panic!("no seed finds {bug:?}"));
-        println!("seed {seed} finds {bug:?}: {}", error.lines().next().unwrap_or_default());
+        assert!(found.is_some(), "no seed finds {bug:?}");
     }
 }

@@ -134,14 +134,14 @@ fn planted_defects_are_found() {
         (Bug::RecordsInMinority, &[Isolate], 0),
         (Bug::RecordsWithWrongClock, &[Clock], 0),
         (Bug::RecordsAfterWrongClock, &[Clock], 0),
-        (Bug::PollEndsAtMajority, &[Nothing], 25),
+        (Bug::PollEndsAtMajority, &[Nothing], 27),
         (Bug::PollEndsWithoutFetch, &[CutLink], 0),
         (Bug::EventNotCheckedAgain, &[Nothing], 0),
         (Bug::RecordsMovingSlots, &[Move], 0),
-        (Bug::RecordsUndeliveredSlots, &[PauseInHandOver], 30),
+        (Bug::RecordsUndeliveredSlots, &[PauseInHandOver], 70),
         (Bug::OutboxClearedEarly, &[Move, Kill], 3),
         (Bug::SumsInNextBatch, &[Nothing], 0),
-        (Bug::PeaksShareField, &[IsolateAtPeak], 0),
+        (Bug::PeaksShareField, &[IsolateAtPeak], 3),
     ];
     let unnoticed = cases.iter().filter(|(bug, troubles, first)| {
         plant(Some(*bug));

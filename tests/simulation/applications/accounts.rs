@@ -15,6 +15,16 @@ pub struct Accounts {
     deleted: Vec<String>,
 }
 
+impl Accounts {
+    fn delete_any(&mut self, scenario: &mut Scenario, node: NodeIndex) -> Result<(), String> {
+        let key = self.present.swap_remove(scenario.random.index(self.present.len()));
+        let (_, reply) = scenario.call(node, &key, Command::Del)?;
+        scenario.demand(reply == Reply::Integer(1), &key, "is lost")?;
+        self.deleted.push(key);
+        Ok(())
+    }
+}
+
 impl User for Accounts {
     fn act(&mut self, scenario: &mut Scenario) -> Result<Option<u64>, String> {
         let (now_ms, any) = (scenario.now_ms(), scenario.any_node());
@@ -24,13 +34,15 @@ impl User for Accounts {
             scenario.call(node, &key, Command::Set { value: &key, ttl_s: Some(TTL_MS) })?;
             self.present.push(key);
         } else {
-            let key = self.present.swap_remove(scenario.random.index(self.present.len()));
-            let (_, reply) = scenario.call(node, &key, Command::Del)?;
-            scenario.demand(reply == Reply::Integer(1), &key, "is lost")?;
-            self.deleted.push(key);
+            self.delete_any(scenario, node)?;
         }
         let pause_ms = scenario.random.between(scenario.slack_ms(), 3_000);
         Ok((now_ms < scenario.end_ms).then(|| scenario.now_ms() + pause_ms))
+    }
+
+    fn clean_up(&mut self, scenario: &mut Scenario) -> Result<(), String> {
+        let node = scenario.any_node();
+        (0..self.present.len().div_ceil(2)).try_for_each(|_| self.delete_any(scenario, node))
     }
 
     fn audit(&self, scenario: &mut Scenario, node: NodeIndex) -> Result<(), String> {

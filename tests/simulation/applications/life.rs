@@ -36,8 +36,24 @@ fn lasting_users(features: &Features) -> Vec<Box<dyn User>> {
     users
 }
 
+/// Restores a backup right after its keys were deleted, collected and perhaps moved.
+fn restore_after_clean_up(
+    scenario: &mut Scenario,
+    users: &mut [Box<dyn User>],
+) -> Result<(), String> {
+    let backup = scenario.take_backup()?;
+    users.iter_mut().try_for_each(|user| user.clean_up(scenario))?;
+    let pause_ms = scenario.chance.pick(&[0, 1_000, 5_000, 5_000]);
+    scenario.wait_until(scenario.now_ms() + pause_ms)?;
+    if scenario.features.has_groups {
+        scenario.move_slots();
+        scenario.wait_until_whole()?;
+    }
+    scenario.restore(&backup)
+}
+
 /// After the first day, the nodes crash often enough for the cluster to fold their counts on the
-/// next one. A backup and the copy of a disk date from before that, and return a day later.
+/// next one. The copy of a disk dates from before that, and returns a day later, as each backup does.
 pub fn live(scenario: &mut Scenario) -> Result<(), String> {
     let (features, nodes) = (scenario.features, scenario.nodes());
     let (mut lasting, mut backup) = (lasting_users(&features), Vec::new());
@@ -50,7 +66,10 @@ pub fn live(scenario: &mut Scenario) -> Result<(), String> {
             scenario.restore(&backup)?;
         }
         match day {
-            0 => (0..2 * nodes).try_for_each(|turn| scenario.crash(turn % nodes))?,
+            0 => {
+                copied.map_or(Ok(()), |node| scenario.copy_disk(node))?;
+                (0..2 * nodes).try_for_each(|turn| scenario.crash(turn % nodes))?;
+            }
             1 => {
                 let is_same = |node: &usize| scenario.world.nodes[*node].copy.is_some();
                 copied
@@ -63,8 +82,10 @@ pub fn live(scenario: &mut Scenario) -> Result<(), String> {
             if features.restores_backups {
                 backup = scenario.take_backup()?;
             }
-            copied.filter(|_| day == 0).map_or(Ok(()), |node| scenario.copy_disk(node))?;
             scenario.pass_night()?;
+            if features.restores_backups {
+                restore_after_clean_up(scenario, &mut lasting)?;
+            }
         }
         scenario.audit(&Vec::from_iter(&mut lasting))?;
     }

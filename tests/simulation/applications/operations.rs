@@ -70,7 +70,7 @@ impl Scenario {
 
     /// Kills a node, and starts it again or replaces it. Either retires a writer.
     pub fn crash(&mut self, node: NodeIndex) -> Result<(), String> {
-        let is_lost = self.chance.chance(600);
+        let is_lost = self.chance.chance(600) && self.world.nodes[node].copy.is_none();
         self.note(format!("node {node} is {}", if is_lost { "replaced" } else { "killed" }));
         self.hand_over(node)?;
         self.kill(node)?;

@@ -27,6 +27,11 @@ pub trait User {
     /// Acts, and returns when to act next on this day. An error describes a wrong reply.
     fn act(&mut self, scenario: &mut Scenario) -> Result<Option<u64>, String>;
 
+    /// Deletes keys at a time when nothing else happens, as a nightly job does.
+    fn clean_up(&mut self, _: &mut Scenario) -> Result<(), String> {
+        Ok(())
+    }
+
     /// Checks what a node shows when all users have rested for a while.
     fn audit(&self, _: &mut Scenario, _: NodeIndex) -> Result<(), String> {
         Ok(())
