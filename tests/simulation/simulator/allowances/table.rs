@@ -76,7 +76,7 @@ const UNKNOWN: &str = "design/oracle.md#what-the-oracle-does-not-know";
 // need no fault come first, because of two that explain a result the earlier one is counted.
 allowances! {
     /// An element is gone after a deadline that passed later, or whose EXPIRE raced the write.
-    MaybeExpired: Oracle, UNKNOWN, [3, 3, 680];
+    MaybeExpired: Oracle, UNKNOWN, [3, 3, 340];
     /// A count of ONCE is gone after a later DEL, which may or may not have seen it.
     MaybeDeleted: Oracle, UNKNOWN, [1, 1, 580];
     /// A deletion spares what was written before the nodes had met.
