@@ -53,7 +53,7 @@ fn restore_after_clean_up(
 }
 
 /// After the first day, the nodes crash often enough for the cluster to fold their counts on the
-/// next one. The copy of a disk dates from before that, and returns a day later, as each backup does.
+/// next one. The copy of a disk is from before that. It returns a day later, as each backup does.
 pub fn live(scenario: &mut Scenario) -> Result<(), String> {
     let (features, nodes) = (scenario.features, scenario.nodes());
     let (mut lasting, mut backup) = (lasting_users(&features), Vec::new());

@@ -16,7 +16,7 @@ const SLOTS: u16 = 16_384;
 pub type Backup = Vec<(String, Vec<u8>)>;
 
 impl Scenario {
-    /// Gives a random half of the key slots to the group that has fewer, unless a move is under way.
+    /// Gives a random half of the slots to the group that has fewer, unless a move is under way.
     pub fn move_slots(&mut self) {
         let (first, on) = (self.chance.below(SLOTS.into()) as u16, self.steady_node());
         let slots: SlotSet = (first..first + SLOTS / 2).map(|slot| slot % SLOTS).collect();

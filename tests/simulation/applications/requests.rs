@@ -35,8 +35,8 @@ impl Scenario {
         })
     }
 
-    /// Finds the node that executes a command. A client whose node is down, or is away and lacks the
-    /// key, turns to the next one. Otherwise it waits for a hand-over, and so do all other users.
+    /// Finds the node that executes a command. A client whose node is down, or is away and lacks
+    /// the key, turns to the next one. Otherwise it waits for a hand-over, and so do all users.
     pub fn route(&mut self, mut node: NodeIndex, key: &str) -> Result<NodeIndex, String> {
         let until_ms = self.now_ms() + PATIENCE_MS;
         loop {

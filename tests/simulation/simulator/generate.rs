@@ -94,8 +94,8 @@ impl Commands {
         Commands { mix, names: all, typed, ttl_max_ms }
     }
 
-    /// Draws a command. The oracle knows the exact value only of strings and sets without deadlines,
-    /// so half of them get none, and none at all does in a mix without EXPIRE.
+    /// Draws a command. The oracle knows the exact value only of strings and sets without
+    /// deadlines, so half of them get none, and none at all does in a mix without EXPIRE.
     pub fn draw(&self, random: &mut Random) -> Command {
         let lasts = |key_id: KeyId| self.mix.expire == 0 || (key_id % NAMED).is_multiple_of(2);
         match self.draw_any(random) {

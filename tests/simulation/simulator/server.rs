@@ -91,7 +91,7 @@ impl World {
         self.operate(index, |engine, keyspace, now| engine.failover().probe(keyspace, now));
     }
 
-    /// Sends SIGTERM to a process, which serves no more clients, and has `in_ms` to send its writes.
+    /// Sends SIGTERM to a process, which serves no more clients and has `in_ms` to send writes.
     pub fn begin_shutdown(&mut self, index: NodeIndex, in_ms: u64) {
         let Some(process) = &mut self.nodes[index].process else { return };
         process.engine.notices_mut().end_service();

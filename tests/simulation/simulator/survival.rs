@@ -237,8 +237,8 @@ impl World {
         }
     }
 
-    /// Whether an event must be absent at the end of the run, because its node has lost its data, or
-    /// given it up, before anything of it had reached another.
+    /// Whether an event must be absent at the end of the run, because its node has lost its data,
+    /// or given it up, before anything of it had reached another.
     pub fn is_lost(&self, id: EventId) -> bool {
         let memory = self.boots[self.history.event(id).origin.process].memory;
         let MemoryFate { is_lost, shared_until } = self.memories[memory - 1];

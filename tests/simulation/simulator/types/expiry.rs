@@ -69,7 +69,7 @@ impl Story<'_> {
                     .into_iter()
                     .any(|seen| element.is_in(seen) && holder.deadline_in(seen) == Some(at_ms))
             };
-            // A write that has found what the deadline's command had found has gone to the same key.
+            // A write that has found what the setter had found has gone to the same key.
             let is_beside = |write: &Done| {
                 write.now_ms < at_ms
                     && holder.elements(&write.before).any(|it| it.is_in(&done.before))
@@ -85,7 +85,7 @@ impl Story<'_> {
         pairs.filter(ends).map(|((id, _), _)| id)
     }
 
-    /// Whether a write may have gone to a key or member that was created again, unseen by `setter`.
+    /// Whether a write may have gone to a key or member whose creation `setter` has not seen.
     fn is_created_apart(&self, holder: Holder, write: &Done, setter: &Done) -> bool {
         self.commands().any(|(_, it)| {
             !holder.exists_in(&it.before)
