@@ -150,19 +150,20 @@ fn each_rule_of_expiry_is_needed() {
 fn the_usual_seeds_find_each_wrong_sum_of_the_past() {
     use headcount_base::planted::{Bug, plant};
     // The search begins at a seed that has found the defect before.
-    for (bug, symptom, first) in [
-        (Bug::OldStateMerges, "and the ledger", 0),
-        (Bug::FoldIgnoresRepeats, "and the ledger", 1),
+    let cases = [
         (Bug::CollectedNotMoved, "is back", 0),
-    ] {
-        plant(Some(bug));
-        let mut seeds = (first..first + LIFE_SEEDS).map(|seed| seed % LIFE_SEEDS);
-        let found = seeds.find(|seed| {
-            let error = run_all(*seed).err().unwrap_or_default();
+        (Bug::FoldIgnoresRepeats, "and the ledger", 8),
+        (Bug::OldStateMerges, "and the ledger", 8),
+    ];
+    let unnoticed = cases.into_iter().filter(|(bug, symptom, first)| {
+        plant(Some(*bug));
+        let is_found = (*first..first + LIFE_SEEDS).map(|seed| seed % LIFE_SEEDS).any(|seed| {
+            let error = run_all(seed).err().unwrap_or_default();
             println!("{bug:?}, seed {seed}: {}", error.lines().next().unwrap_or_default());
             error.contains(symptom)
         });
         plant(None);
-        assert!(found.is_some(), "no seed finds {bug:?}");
-    }
+        !is_found
+    });
+    assert_eq!(Vec::from_iter(unnoticed), []);
 }

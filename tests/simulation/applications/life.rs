@@ -52,8 +52,8 @@ fn restore_after_clean_up(
     scenario.restore(&backup)
 }
 
-/// After the first day, the nodes crash often enough for the cluster to fold their counts on the
-/// next one. The copy of a disk is from before that. It returns a day later, as each backup does.
+/// After the first day, the nodes crash often enough for the cluster to fold their counts. The copy
+/// of a disk is from before that, and returns at the end. Each backup returns a day later.
 pub fn live(scenario: &mut Scenario) -> Result<(), String> {
     let (features, nodes) = (scenario.features, scenario.nodes());
     let (mut lasting, mut backup) = (lasting_users(&features), Vec::new());
@@ -65,18 +65,9 @@ pub fn live(scenario: &mut Scenario) -> Result<(), String> {
         if features.restores_backups {
             scenario.restore(&backup)?;
         }
-        match day {
-            0 => {
-                copied.map_or(Ok(()), |node| scenario.copy_disk(node))?;
-                (0..2 * nodes).try_for_each(|turn| scenario.crash(turn % nodes))?;
-            }
-            1 => {
-                let is_same = |node: &usize| scenario.world.nodes[*node].copy.is_some();
-                copied
-                    .filter(is_same)
-                    .map_or(Ok(()), |it| scenario.restart_all_with_old_disk(it))?;
-            }
-            _ => {}
+        if day == 0 {
+            copied.map_or(Ok(()), |node| scenario.copy_disk(node))?;
+            (0..2 * nodes).try_for_each(|turn| scenario.crash(turn % nodes))?;
         }
         if day + 1 < DAYS {
             if features.restores_backups {
@@ -86,6 +77,8 @@ pub fn live(scenario: &mut Scenario) -> Result<(), String> {
             if features.restores_backups {
                 restore_after_clean_up(scenario, &mut lasting)?;
             }
+        } else if let Some(node) = copied.filter(|it| scenario.world.nodes[*it].copy.is_some()) {
+            scenario.restart_all_with_old_disk(node)?;
         }
         scenario.audit(&Vec::from_iter(&mut lasting))?;
     }
