@@ -21,10 +21,10 @@ impl Scenario {
         let (first, on) = (self.chance.below(SLOTS.into()) as u16, self.steady_node());
         let slots: SlotSet = (first..first + SLOTS / 2).map(|slot| slot % SLOTS).collect();
         let moved = self.world.operate(on, |engine, keyspace, now| {
-            let map = engine.inspection().slot_map();
+            let map = engine.membership.slot_map();
             let of_b = (0..SLOTS).filter(|slot| map.assignment(*slot).owner() == "b").count();
             let to = if of_b < usize::from(SLOTS / 2) { "b" } else { "main" };
-            (to, engine.administration().assign_slots(keyspace, &slots, to, now))
+            (to, engine.assign_slots(keyspace, &slots, to, now))
         });
         self.note(format!("node {on} moves the slots from {first} on: {moved:?}"));
     }

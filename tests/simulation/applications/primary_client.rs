@@ -45,7 +45,7 @@ impl Request {
         let (key, first) = (format!("{PRIMARY_PREFIX}{name}"), scenario.any_node());
         let is_primary = |node: &NodeIndex| {
             scenario.executor(*node, &key) == Some(*node) && {
-                let role = scenario.world.process(*node).engine.roles().primary_role();
+                let role = scenario.world.process(*node).engine.leadership.primary_role();
                 role.route(0, scenario.world.now(*node).mono_ms) == PrimaryRoute::Here
             }
         };
@@ -62,7 +62,7 @@ impl Request {
     pub fn answer(&self, scenario: &mut Scenario) -> Answer {
         let Some(drain) = self.drain else { return Answer::Replied(self.reply) };
         let process = scenario.world.awake(self.node).filter(|it| it.number == self.process);
-        let role = process.map(|it| it.engine.roles().primary_role());
+        let role = process.map(|it| it.engine.leadership.primary_role());
         match role.and_then(|role| role.confirmations.outcome(&(drain..=drain))) {
             Some(QuorumOutcome::Confirmed) => Answer::Replied(self.reply),
             None if scenario.now_ms() < self.sent_ms + TIMEOUT_MS => Answer::Waiting,

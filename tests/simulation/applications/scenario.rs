@@ -174,7 +174,7 @@ impl Scenario {
             (0..world.nodes.len()).all(|node| {
                 let peers = || world.status(node).peers;
                 world.serves(node)
-                    && !world.process(node).engine.inspection().slot_map().is_moving()
+                    && !world.process(node).engine.membership.slot_map().is_moving()
                     && peers().len() + 1 == world.nodes.len()
                     && peers().iter().all(|peer| peer.is_reached())
                     && (features.primary != Primary::WithQuorum || has_all_voters(world, node))
@@ -186,8 +186,9 @@ impl Scenario {
     pub fn describe(&self) -> String {
         let describe = |node: &Node| {
             let engine = &node.process.as_ref()?.engine;
-            let (serves, voters) = (self.world.serves(node.index), &engine.roles().roster().voters);
-            let is_moving = engine.inspection().slot_map().is_moving();
+            let (serves, voters) =
+                (self.world.serves(node.index), &engine.leadership.roster().voters);
+            let is_moving = engine.membership.slot_map().is_moving();
             let standoff = self.world.status(node.index).standoff;
             let (index, id) = (node.index, node.id);
             Some(format!(
@@ -254,6 +255,6 @@ impl Scenario {
 /// Whether a node takes exactly the nodes of its group for the voters.
 fn has_all_voters(world: &World, node: NodeIndex) -> bool {
     let group = world.nodes.iter().filter(|it| it.group == world.group_of(node));
-    let voters = world.process(node).engine.roles().roster().voters.iter().map(|it| it.get());
+    let voters = world.process(node).engine.leadership.roster().voters.iter().map(|it| it.get());
     BTreeSet::from_iter(group.map(|it| it.id)) == voters.collect()
 }

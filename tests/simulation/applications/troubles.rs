@@ -142,7 +142,7 @@ impl Scenario {
     /// Runs CLUSTER FORGET for a node on the next one.
     fn forget(&mut self, node: NodeIndex) {
         let (id, on) = (NodeId::new(self.world.nodes[node].id), (node + 1) % self.nodes());
-        self.world.operate(on, |engine, _, _| engine.administration().forget(id));
+        self.world.operate(on, |engine, _, _| engine.forget(id));
     }
 
     /// Removes a node that is down, and starts an empty one at another address.

@@ -137,8 +137,7 @@ impl SimulatedCluster {
     /// Runs CLUSTER FORGET for a node on another one.
     pub fn forget(&mut self, node: usize) {
         let lost = NodeId::new(self.world.nodes[node].id);
-        let forgets =
-            |on| self.world.operate(on, |engine, _, _| engine.administration().forget(lost));
+        let forgets = |on| self.world.operate(on, |engine, _, _| engine.forget(lost));
         assert!((0..NODES).filter_map(forgets).any(|it| it), "the node was a member");
     }
 
@@ -146,7 +145,7 @@ impl SimulatedCluster {
     pub fn assign_all_slots(&mut self, node: usize, group: &str) {
         let slots = SlotSet::default().others();
         let assigned = self.world.operate(node, |engine, keyspace, now| {
-            engine.administration().assign_slots(keyspace, &slots, group, now)
+            engine.assign_slots(keyspace, &slots, group, now)
         });
         assigned.expect("a running node").expect("no move");
     }

@@ -23,12 +23,14 @@ impl Process {
         let incarnation = if state.is_some() { 0 } else { now.wall_ms.get() };
         let settings = ReplicationSettings { incarnation, ..settings.clone() };
         let mut engine = ReplicationEngine::new(settings, replica.epoch.into(), now);
-        engine.persistence().keep_journal();
+        engine.logs.keep_journal();
         if let Some(state) = state {
             engine.resume(&keyspace, state, now).expect("the node's own log");
         }
-        engine.persistence().resume_journal();
-        keyspace.converter().rewrite_as(engine.identity().writes_as(), now.wall_ms.get());
+        engine.logs.resume_journal();
+        keyspace
+            .converter()
+            .rewrite_as(engine.membership.identity().writes_as(), now.wall_ms.get());
         Node { engine, keyspace }
     }
 }

@@ -24,7 +24,7 @@ impl World {
     }
 
     pub fn status(&self, node: NodeIndex) -> Status {
-        self.process(node).engine.inspection().status_without_keys(self.now(node))
+        self.process(node).engine.status(self.now(node))
     }
 
     /// Runs a function on the store of a running node, with the node's Unix time.

@@ -23,7 +23,7 @@ impl World {
             // The server refuses commands until the node is ready.
             return Ok(());
         }
-        let is_alone = process.engine.inspection().status_without_keys(now).peers.is_empty();
+        let is_alone = process.engine.status(now).peers.is_empty();
         let is_restarted =
             boots[..process.number].iter().any(|boot| boot.memory == boots[process.number].memory);
         self.is_pair_split |= is_restarted && matches!(command, Command::TouchPair { .. });

@@ -41,7 +41,7 @@ impl World {
         if !self.is_watched() {
             let (now, len) = (self.now(to), bytes.len() as u64);
             let process = self.nodes[to].process.iter_mut();
-            process.for_each(|it| it.engine.traffic().transferred(connection_id, len, now));
+            process.for_each(|it| it.engine.peers.transferred(connection_id, len, now));
         }
         self.read_on(connection_id, &bytes)
     }
@@ -149,15 +149,15 @@ impl World {
             return;
         }
         let Some(process) = &mut self.nodes[index].process else { return };
-        process.engine.persistence().note_files_aside();
-        if process.engine.durability().wants_sync() || process.engine.durability().holds_back() {
+        process.engine.membership.note_files_aside();
+        if process.engine.wants_sync() {
             self.persist(index);
         }
         let Some(process) = &mut self.nodes[index].process else { return };
-        let (number, closings) = (process.number, process.engine.traffic().take_closings());
+        let (number, closings) = (process.number, process.engine.peers.take_closings());
         let incarnation = process.engine.settings().incarnation;
         let is_renewed = std::mem::replace(&mut process.incarnation, incarnation) != incarnation;
-        if is_renewed && process.engine.handshakes().is_new() {
+        if is_renewed && process.engine.catching_up.is_new() {
             self.give_up(index);
             self.deliveries.restart_reader(index);
             self.note(|| format!("node {index} gives up its data"));
@@ -186,9 +186,9 @@ impl World {
         while self.network.has_room(connection_id) {
             let Some(process) = &mut self.nodes[index].process else { return };
             let Some(connection) = self.network.connections.get_mut(&connection_id) else { return };
-            let (charge, mut traffic) = (process.account.charge(), process.engine.traffic());
-            connection.writer.bundles = traffic.takes_bundles(acceptor);
-            let frames = std::iter::from_fn(|| traffic.next_frame(connection_id));
+            let (charge, engine) = (process.account.charge(), &mut process.engine);
+            connection.writer.bundles = engine.peers.takes_bundles(acceptor);
+            let frames = std::iter::from_fn(|| engine.next_frame(connection_id));
             let frames = Vec::from_iter(frames.take(if connection.writer.bundles {
                 bundled_max
             } else {
@@ -243,7 +243,7 @@ impl World {
             && Some(running.number) == process
         {
             match (was, side) {
-                (End::Open, _) => running.engine.handshakes().closed(connection_id, now),
+                (End::Open, _) => running.engine.closed(connection_id, now),
                 // The connection attempt has failed.
                 (_, Side::Dialler) => running.fail_dial(&address, relay, now),
                 _ => {}

@@ -4,7 +4,7 @@ use super::network::{End, RETRY_MS, Relay, Side};
 use super::node::Process;
 use super::plan::NodeIndex;
 use super::world::{Event, World};
-use headcount_replication::{ConnectionId, Greeting, Now, PeerRefusal, Resume, Tunnel};
+use headcount_replication::{Arrival, ConnectionId, Greeting, Now, PeerRefusal, Resume, Tunnel};
 
 /// Time after which an unanswered connection attempt fails, without and with hardware.
 const DIAL_MS: u64 = 2_000;
@@ -15,9 +15,9 @@ impl World {
     pub fn dial_all(&mut self, index: NodeIndex) {
         let now = self.now(index);
         let Some(process) = &mut self.nodes[index].process else { return };
-        let dials = process.engine.handshakes().dials(now);
+        let dials = process.engine.dials(now);
         let has_tunnels = !self.plan.setting.regions.is_empty();
-        let tunnels = if has_tunnels { process.engine.tunnels().due(now) } else { Vec::new() };
+        let tunnels = if has_tunnels { process.engine.due_tunnels(now) } else { Vec::new() };
         dials.iter().for_each(|dial| self.dial(index, &dial.address, None));
         tunnels.into_iter().for_each(|tunnel| self.ask_relay(index, tunnel));
     }
@@ -32,22 +32,23 @@ impl World {
         let node = self.index_of(&tunnel.relay_address);
         self.statistics.tunnels_asked += 1;
         let Some(node) = node else {
-            self.operate(index, |engine, _, _| engine.tunnels().failed(&tunnel));
+            self.operate(index, |engine, _, _| engine.peers.note_failed_tunnel(&tunnel));
             return;
         };
         let (now, is_reached) =
             (self.now(node), !self.is_paused(node) && !self.network.is_cut(index, node));
-        let relay =
-            self.nodes[node].process.as_mut().filter(|_| is_reached).and_then(|it| {
-                it.engine.tunnels().address_for(tunnel.request, now).map(|_| it.number)
-            });
+        let relay = self.nodes[node]
+            .process
+            .as_mut()
+            .filter(|_| is_reached)
+            .and_then(|it| it.engine.peers.address_for(tunnel.request, now).map(|_| it.number));
         match (relay, &mut self.nodes[index].process) {
             (Some(process), _) => {
                 self.note(|| format!("node {index} tunnels through node {node}"));
                 let address = tunnel.address.clone();
                 self.dial(index, &address, Some(Relay { node, process, tunnel }));
             }
-            (None, Some(process)) => process.engine.tunnels().failed(&tunnel),
+            (None, Some(process)) => process.engine.peers.note_failed_tunnel(&tunnel),
             (None, None) => {}
         }
     }
@@ -59,10 +60,10 @@ impl World {
             return;
         };
         let Some(acceptor) = acceptor.filter(|acceptor| *acceptor != index) else {
-            process.engine.handshakes().refused(address, None, now);
+            process.engine.refused(address, None, now);
             return;
         };
-        let (greeting, number) = (process.engine.handshakes().greeting(), process.number);
+        let (greeting, number) = (process.engine.greeting(), process.number);
         let dialler = (index, number);
         let connection_id = self.network.dial(dialler, acceptor, address, greeting, self.now_ms);
         self.network.connections.entry(connection_id).and_modify(|it| it.relay = relay);
@@ -85,7 +86,7 @@ impl World {
         }
         if let Some(Relay { tunnel, .. }) = connection.relay.as_ref().filter(|_| !self.is_watched())
             && let Some(dialler) = &mut self.nodes[from].process
-            && !dialler.engine.tunnels().is_wanted(tunnel)
+            && !dialler.engine.peers.wants_tunnel(tunnel)
         {
             return self.fail_dial(connection_id);
         }
@@ -99,16 +100,16 @@ impl World {
             || self.network.is_rejected(from, to);
         let Some(process) = self.nodes[to].process.as_mut().filter(|_| !is_vacant) else {
             if !self.is_watched() && !is_tunnel {
-                self.operate(from, |engine, _, now| engine.failover().note_vacant(&address, now));
+                self.operate(from, |engine, _, _| engine.peers.note_vacant(&address));
             }
             return self.fail_dial(connection_id);
         };
         self.statistics.handshakes += 1;
         let charge = process.account.charge();
-        let mine = process.engine.handshakes().greeting();
+        let mine = process.engine.greeting();
         let answer = match is_tunnel {
-            true => process.engine.tunnels().accept(connection_id, greeting, now),
-            false => process.engine.handshakes().accept(connection_id, greeting, now),
+            true => process.engine.accept(connection_id, greeting, Arrival::Tunnel, now),
+            false => process.engine.accept(connection_id, greeting, Arrival::Direct, now),
         };
         drop(charge);
         let answer = answer.map(|resume| (mine, resume));
@@ -161,7 +162,7 @@ impl World {
             }
             refusal => {
                 let refusal = refusal.and_then(Result::err);
-                process.engine.handshakes().refused(&address, refusal, now);
+                process.engine.refused(&address, refusal, now);
                 self.drop_connection(connection_id);
                 return self.follow_up(from);
             }
@@ -220,16 +221,17 @@ impl Process {
     ) -> Result<(), PeerRefusal> {
         let _charge = self.account.charge();
         let Some(tunnel) = tunnel else {
-            return self.engine.handshakes().opened(connection_id, address, peer, resume, now);
+            return self.engine.opened(connection_id, address, peer, resume, now);
         };
-        let opened = self.engine.tunnels().opened(connection_id, &tunnel, (peer, resume), now);
-        opened.inspect_err(|_| self.engine.tunnels().failed(&tunnel))
+        let opened = self.engine.opened(connection_id, &tunnel.address, peer, resume, now);
+        let opened = opened.map(|()| self.engine.peers.note_tunnel(&tunnel, now));
+        opened.inspect_err(|_| self.engine.peers.note_failed_tunnel(&tunnel))
     }
 
     pub fn fail_dial(&mut self, address: &str, relay: Option<Relay>, now: Now) {
         match relay {
-            Some(relay) => self.engine.tunnels().failed(&relay.tunnel),
-            None => self.engine.handshakes().refused(address, None, now),
+            Some(relay) => self.engine.peers.note_failed_tunnel(&relay.tunnel),
+            None => self.engine.refused(address, None, now),
         }
     }
 }

@@ -188,12 +188,14 @@ impl Node {
         let mut engine = self.make_engine(settings, random.next(), &keyspace, memory, now);
         let keeps_log = !setting.snapshots_only || random.chance(200);
         match keeps_log {
-            true => engine.persistence().resume_journal(),
-            false => engine.persistence().suspend_journal(now.wall_ms),
+            true => engine.logs.resume_journal(),
+            false => engine.logs.suspend_journal(now.wall_ms),
         }
-        keyspace.converter().rewrite_as(engine.identity().writes_as(), now.wall_ms.get());
+        keyspace
+            .converter()
+            .rewrite_as(engine.membership.identity().writes_as(), now.wall_ms.get());
         if is_sound {
-            engine.failover().configure_primary(PrimarySettings::of(&self.config));
+            engine.leadership.configure(PrimarySettings::of(&self.config));
             keyspace.recording.configure(&self.config);
         }
         drop(charge);
@@ -239,9 +241,12 @@ impl Node {
         let incarnation = if memory.is_some() { 0 } else { now.wall_ms.get() };
         let mut engine =
             ReplicationEngine::new(ReplicationSettings { incarnation, ..settings }, seed, now);
-        engine.notices_mut().set_place(Place { region: self.region.clone(), ..Place::default() });
+        engine
+            .leadership
+            .notices
+            .set_place(Place { region: self.region.clone(), ..Place::default() });
         if self.disk.is_some() {
-            engine.persistence().keep_journal();
+            engine.logs.keep_journal();
         }
         if let Some(memory) = memory {
             engine.resume(keyspace, memory, now).expect("the last memory");
@@ -285,7 +290,7 @@ impl Node {
         let is_done = log.commit();
         while let Some(group) = log.take_durable() {
             let charge = process.account.charge();
-            process.engine.persistence().note_durable(group.group);
+            process.engine.note_durable(group.group);
             drop(charge);
             log.logged.push_back(group);
         }
@@ -356,7 +361,7 @@ impl Process {
         let Some(log) = self.log.as_mut().filter(|_| self.keeps_log) else { return };
         let Some(redo) = &mut log.redo else { return };
         let wrote = self.engine.handles().progress.ticket();
-        if self.engine.persistence().write_redo(&self.keyspace, DrainExtent::Whole, redo, now) {
+        if self.engine.write_redo(&self.keyspace, DrainExtent::Whole, redo, now) {
             self.acknowledged = wrote;
         }
         log.write_back();
@@ -367,7 +372,7 @@ impl Process {
     pub fn take(&mut self, now: Now) {
         let Some(log) = &mut self.log else { return };
         let charge = self.account.charge();
-        let group = self.engine.persistence().take_record_group(&self.keyspace, now);
+        let group = self.engine.take_record_group(&self.keyspace, now);
         drop(charge);
         if let Some(group) = group {
             log.take(group, self.engine.handles().progress.ticket() - 1, self.last_stamp);

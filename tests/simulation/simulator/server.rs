@@ -5,7 +5,7 @@ use super::node::{DiskState, Process};
 use super::plan::NodeIndex;
 use super::world::{Event, World};
 use headcount_replication::Now;
-use headcount_store::MemoryUse;
+use headcount_store::{DrainExtent, MemoryUse};
 
 /// Interval of syncs, as with `appendfsync everysec`.
 pub const SYNC_MS: u64 = 1_000;
@@ -26,7 +26,7 @@ impl Process {
         self.engine.tick(&self.keyspace, now);
         self.keyspace.deferred_frees.free_all();
         if let Some(clock) = &self.clock {
-            let median = self.engine.inspection().median_clock(now);
+            let median = self.engine.peers.median_clock(now);
             clock.follow(median, self.engine.settings().clock_slack_ms(), now.mono_ms.get());
         }
     }
@@ -38,10 +38,10 @@ impl World {
         let (now, node) = (self.now(index), &mut self.nodes[index]);
         let Some(process) = &mut node.process else { return };
         let Some(log) = &process.log else { return };
-        process.engine.failover().set_disk_failing(node.disk_state == DiskState::Full);
+        process.engine.leadership.set_disk_failing(node.disk_state == DiskState::Full);
         if node.disk_state == DiskState::Sound && !log.is_writing() {
             let charge = process.account.charge();
-            process.engine.flush(&process.keyspace, now);
+            process.engine.flush(&process.keyspace, DrainExtent::Whole, now);
             drop(charge);
             process.take(now);
             self.go_on_writing(index, self.hardware().map_or(0, |it| it.write_ms));
@@ -81,20 +81,20 @@ impl World {
     pub fn request_probe(&mut self, index: NodeIndex) -> u64 {
         let engine = &self.process(index).engine;
         let drain = engine.handles().progress.ticket();
-        if engine.roles().primary_role().confirmations.request() {
+        if engine.leadership.primary_role().confirmations.request() {
             self.at(self.now_ms + 1, Event::Probe(index));
         }
         drain
     }
 
     pub fn probe(&mut self, index: NodeIndex) {
-        self.operate(index, |engine, keyspace, now| engine.failover().probe(keyspace, now));
+        self.operate(index, |engine, keyspace, now| engine.probe(keyspace, now));
     }
 
     /// Sends SIGTERM to a process, which serves no more clients and has `in_ms` to send writes.
     pub fn begin_shutdown(&mut self, index: NodeIndex, in_ms: u64) {
         let Some(process) = &mut self.nodes[index].process else { return };
-        process.engine.notices_mut().end_service();
+        process.engine.leadership.notices.end_service();
         let number = process.number;
         self.nodes[index].stops_ms = Some(self.now_ms + in_ms);
         self.rouse(index);
@@ -107,15 +107,15 @@ impl World {
         let stops_ms = self.nodes[index].stops_ms.filter(|_| self.runs_as(index, process));
         let Some(stops_ms) = stops_ms else { return Ok(()) };
         let has_vote = self.operate(index, |engine, _, now| {
-            engine.failover().stop_voting(now);
-            engine.roles().has_vote()
+            engine.leadership.stop_voting(now);
+            engine.leadership.has_vote()
         });
         if has_vote == Some(true) && self.now_ms < stops_ms + VOTE_MS {
             self.at(self.now_ms + 1, Event::ShutDown(process));
             return Ok(());
         }
         self.sync(index);
-        self.operate(index, |engine, _, _| engine.persistence().close_epoch());
+        self.operate(index, |engine, _, _| engine.membership.close_epoch(&engine.logs));
         self.sync(index);
         self.end(index, true)
     }

@@ -379,7 +379,7 @@ impl World {
     fn due_ms(&self, index: NodeIndex, noticed_ms: u64) -> Option<u64> {
         let (node, process) = (&self.nodes[index], self.awake(index)?);
         let wake_ms = node.virtual_ms(process.engine.next_wake_ms().get());
-        let drain_ms = || noticed_ms.max(node.virtual_ms(process.engine.next_drain_ms().get()));
+        let drain_ms = || noticed_ms.max(node.virtual_ms(process.engine.ticks.drain_ms().get()));
         Some(if process.keyspace.has_dirty() { wake_ms.min(drain_ms()) } else { wake_ms })
     }
 }
