@@ -165,7 +165,7 @@ pub enum Bug {
     /// With `appendfsync always`, a follower confirms writes that are not on its disk (Q3).
     ConfirmedBeforeDurable,
     /// The stamps of a new primary need not exceed the ceiling of the old one (Q4).
-    StampsNotFenced,
+    StampsBelowOldCeiling,
     /// A majority of the members that a node knows is enough for a primary (Q5).
     MembersAreVoters,
     /// A release names only the primary's own batches, although it has fetched other writes (Q6).

@@ -1,12 +1,12 @@
 //! Selects what one step of garbage collection handles in a key.
 
-use crate::GcEpoch;
+use crate::GcCycle;
 
 /// The tombstones of members that a step of garbage collection may drop.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Due {
-    pub(crate) upto: GcEpoch,
-    /// Whether [held](GcEpoch::HELD) tombstones are due, and bits become stable.
+    pub(crate) upto: GcCycle,
+    /// Whether [held](GcCycle::HELD) tombstones are due, and bits become stable.
     pub(crate) has_held: bool,
     /// Whether the registers of a HyperLogLog become stable.
     has_registers: bool,
@@ -17,9 +17,9 @@ pub struct Due {
 
 impl Due {
     pub const NOTHING: Due =
-        Due { upto: GcEpoch::HELD, has_held: false, has_registers: false, first: 0, last: 0 };
+        Due { upto: GcCycle::HELD, has_held: false, has_registers: false, first: 0, last: 0 };
 
-    /// What is due if only the members on this node's side have confirmed the GC epoch.
+    /// What is due if only the members on this node's side have confirmed the GC cycle.
     #[must_use]
     pub fn on_side(self) -> Due {
         Due { has_held: false, has_registers: false, ..self }
@@ -41,26 +41,26 @@ impl Due {
         self.first > 0
     }
 
-    /// The GC epoch up to which bits become stable.
-    pub(crate) fn of_bits(self) -> GcEpoch {
-        if self.has_held { self.upto } else { GcEpoch::HELD }
+    /// The GC cycle up to which bits become stable.
+    pub(crate) fn of_bits(self) -> GcCycle {
+        if self.has_held { self.upto } else { GcCycle::HELD }
     }
 
-    /// The GC epoch up to which registers become stable.
-    pub(crate) fn of_registers(self) -> GcEpoch {
-        if self.has_registers { self.upto } else { GcEpoch::HELD }
+    /// The GC cycle up to which registers become stable.
+    pub(crate) fn of_registers(self) -> GcCycle {
+        if self.has_registers { self.upto } else { GcCycle::HELD }
     }
 
-    pub(crate) fn includes(self, position: u32, gc_epoch: GcEpoch) -> bool {
+    pub(crate) fn includes(self, position: u32, gc_cycle: GcCycle) -> bool {
         (self.first..=self.last).contains(&position)
-            && gc_epoch <= self.upto
-            && (self.has_held || gc_epoch != GcEpoch::HELD)
+            && gc_cycle <= self.upto
+            && (self.has_held || gc_cycle != GcCycle::HELD)
     }
 }
 
-/// All tombstones up to a GC epoch that all members have confirmed.
-impl From<GcEpoch> for Due {
-    fn from(upto: GcEpoch) -> Due {
+/// All tombstones up to a GC cycle that all members have confirmed.
+impl From<GcCycle> for Due {
+    fn from(upto: GcCycle) -> Due {
         Due { upto, has_held: true, has_registers: true, first: 0, last: u32::MAX }
     }
 }
@@ -71,8 +71,8 @@ pub enum Postponed {
     /// All of them may be dropped.
     #[default]
     Nothing,
-    /// Some have moved to a later GC epoch as they are.
+    /// Some have moved to a later GC cycle as they are.
     Unchanged,
-    /// Some have moved to a later GC epoch with a change that peers have to receive.
+    /// Some have moved to a later GC cycle with a change that peers have to receive.
     Reset,
 }

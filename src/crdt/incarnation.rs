@@ -1,7 +1,7 @@
 //! One incarnation of a key: what was written to it between two expiries.
 
 use super::{
-    Collection, Collections, Counter, DeadlineRegister, Due, GcEpoch, Kind, Set, Tombstones, Value,
+    Collection, Collections, Counter, DeadlineRegister, Due, GcCycle, Kind, Set, Tombstones, Value,
     Write,
 };
 use headcount_base::{Stamp, Tag};
@@ -152,7 +152,7 @@ impl Incarnation {
     /// Drops everything that is reset or removed, but leaves overlay cells unstable. Returns false
     /// if nothing is left.
     pub(super) fn drop_tombstones(&mut self) -> bool {
-        let upto = GcEpoch(u32::MAX);
+        let upto = GcCycle(u32::MAX);
         self.collections.each_mut().for_each(|members| members.collect(upto.into(), true));
         self.counter.drop_tombstones();
         self.has_anything()

@@ -107,31 +107,31 @@ use headcount_base::{Replica, Stamp, Tag};
 /// A period in which tombstones are recorded, numbered consecutively. The numbers are local to this
 /// node: peers have their own.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct GcEpoch(pub u32);
+pub struct GcCycle(pub u32);
 
-impl GcEpoch {
-    /// The GC epoch of the tombstones that only absent members still need. A store begins after it.
-    pub(crate) const HELD: GcEpoch = GcEpoch(0);
+impl GcCycle {
+    /// The GC cycle of the tombstones that only absent members still need. A store begins after it.
+    pub(crate) const HELD: GcCycle = GcCycle(0);
 }
 
 /// What happens to state that is reset or removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tombstones {
-    /// The state is kept as a tombstone of this GC epoch, so that peers learn of the removal.
-    Keep(GcEpoch),
+    /// The state is kept as a tombstone of this GC cycle, so that peers learn of the removal.
+    Keep(GcCycle),
     /// The state is dropped at once, because there is no peer and no log that could bring it back.
     Drop,
 }
 
 impl Tombstones {
-    /// Keeps tombstones, in the first GC epoch.
-    pub const KEEP: Tombstones = Tombstones::Keep(GcEpoch(0));
+    /// Keeps tombstones, in the first GC cycle.
+    pub const KEEP: Tombstones = Tombstones::Keep(GcCycle(0));
 
-    /// The GC epoch in which new tombstones are recorded.
-    pub fn gc_epoch(self) -> GcEpoch {
+    /// The GC cycle in which new tombstones are recorded.
+    pub fn gc_cycle(self) -> GcCycle {
         match self {
-            Tombstones::Keep(gc_epoch) => gc_epoch,
-            Tombstones::Drop => GcEpoch(0),
+            Tombstones::Keep(gc_cycle) => gc_cycle,
+            Tombstones::Drop => GcCycle(0),
         }
     }
 }

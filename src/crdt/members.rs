@@ -5,7 +5,7 @@ use super::Collection;
 use super::canonical::CanonicalForm;
 use super::wire::Encoder;
 use super::{
-    CausalContext, Collections, DeadlineRegister, Due, Fold, FoldSearch, FoldStep, GcEpoch, Kind,
+    CausalContext, Collections, DeadlineRegister, Due, Fold, FoldSearch, FoldStep, GcCycle, Kind,
     MemberScan, MembersDelta, Merged, Postponed, RetiredWriters, Tombstones, Write,
 };
 use headcount_base::{Name, Replica, Stamp, Tag};
@@ -194,13 +194,13 @@ pub trait FullMembers: Members {
 
     fn due_names(&self, due: Due) -> Vec<Name>;
 
-    /// Puts the tombstone of a member into another GC epoch.
-    fn move_tombstone(&mut self, name: &[u8], gc_epoch: GcEpoch);
+    /// Puts the tombstone of a member into another GC cycle.
+    fn move_tombstone(&mut self, name: &[u8], gc_cycle: GcCycle);
 
     /// Drops all state of a member, whether it is live or a tombstone.
     fn drop_known(&mut self, name: &[u8]);
 
-    fn reset_expired(&mut self, due: Due, now: GcEpoch, passed_ms: u64) -> Postponed;
+    fn reset_expired(&mut self, due: Due, now: GcCycle, passed_ms: u64) -> Postponed;
     /// Whether an expired or removed member still has a live dot.
     fn has_live_tombstones(&self) -> bool;
     fn restore_unexpired(&mut self, now_ms: u64);

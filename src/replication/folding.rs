@@ -7,7 +7,7 @@
 use crate::caller::Now;
 use crate::wire::VersionVector;
 use headcount_base::{MonoMs, Replica, UnixMs};
-use headcount_crdt::{Fold, FoldStep, GcEpoch, RetiredWriters};
+use headcount_crdt::{Fold, FoldStep, GcCycle, RetiredWriters};
 use headcount_store::{FoldScan, Foldable, Keyspace};
 
 /// The time from a retirement to its scan, which also covers those that follow soon.
@@ -63,8 +63,8 @@ pub(crate) enum Phase {
     /// All members have to confirm these batches.
     Confirming(VersionVector),
     Committing,
-    /// The tombstones of the commit, which are in this GC epoch, have to be collected.
-    Collecting(GcEpoch),
+    /// The tombstones of the commit, which are in this GC cycle, have to be collected.
+    Collecting(GcCycle),
 }
 
 impl Folding {
@@ -166,7 +166,7 @@ impl FoldPass {
             self.chunk -= foldable.size();
         }
         if self.proposed.is_empty() {
-            self.phase = Phase::Collecting(keyspace.gc_epoch());
+            self.phase = Phase::Collecting(keyspace.gc_cycle());
         }
     }
 }

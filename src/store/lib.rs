@@ -25,7 +25,7 @@ pub use access::{
 };
 pub use changes::{
     BackupReader, BackupState, CollectionId, CollectionStep, ConfirmedBySide, ConfirmedGarbage,
-    Contests, Converter, DrainExtent, DrainTarget, Drained, EndedGcEpoch, ExpiredKey, Extent,
+    Contests, Converter, DrainExtent, DrainTarget, Drained, EndedGcCycle, ExpiredKey, Extent,
     FoldScan, Foldable, GarbageMeter, LargeKey, LoadPartition, LoadedState, Loader, NameScan,
     NoMoment, NotMerged, OldNames, Readers, Repair, Restorer, Saver, ScopeStates, States,
     TombstoneCollector,

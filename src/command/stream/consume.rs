@@ -4,7 +4,7 @@ use super::reply::{reply_delivered_entry, reply_entry, reply_id};
 use crate::CommandError;
 use headcount_base::Replica;
 use headcount_crdt::{
-    ConsumerActivity, ConsumerGroup, GcEpoch, GroupProgress, PartName, PendingEntry, Stream,
+    ConsumerActivity, ConsumerGroup, GcCycle, GroupProgress, PartName, PendingEntry, Stream,
     StreamEntry,
 };
 use headcount_resp::ReplyWriter;
@@ -40,13 +40,13 @@ pub(super) fn consume(
     count: Option<usize>,
     reply: &mut ReplyWriter<'_>,
 ) -> Result<Consumed, CommandError> {
-    let (now_ms, gap_epoch, claimant) =
-        (keys.now_ms(), keys.gap_epoch(), keys.claims().claimant(key));
+    let (now_ms, gap_cycle, claimant) =
+        (keys.now_ms(), keys.gap_cycle(), keys.claims().claimant(key));
     let consumed = keys.edit_stream(key, Missing::Skip, |stream| {
         let count = count.unwrap_or(usize::MAX);
         let entries = match wanted {
             ConsumerRead::New => {
-                deliver(stream, reader, &claimant, count, (now_ms, gap_epoch), reply)?
+                deliver(stream, reader, &claimant, count, (now_ms, gap_cycle), reply)?
             }
             ConsumerRead::History(after) => redeliver(stream, reader, after, count, now_ms, reply)?,
         };
@@ -90,14 +90,14 @@ fn deliver(
     reader: &BlockedConsumer,
     claimant: &Claimant<'_>,
     count: usize,
-    (now_ms, gap_epoch): (u64, GcEpoch),
+    (now_ms, gap_cycle): (u64, GcCycle),
     reply: &mut ReplyWriter<'_>,
 ) -> Option<usize> {
     let (claimed, ids, progress) = {
         let view = stream.view();
         let mut group = view.all().group(&reader.group)?;
         let claimed = find_idle(view.all(), &group, reader, count, now_ms);
-        let deliverable = group.deliverable(gap_epoch);
+        let deliverable = group.deliverable(gap_cycle);
         let entries: Vec<_> = deliverable.take(count - claimed.len()).collect();
         if entries.is_empty() && claimed.is_empty() {
             return Some(0);

@@ -187,7 +187,7 @@ pub(crate) fn has_new_entries(
         return matches!(with_unseen(node, keys, key, seen_of(read, key), Some(1), |_| {}), Ok(1));
     };
     let Some(group) = stream.all().group(&reader.group) else { return true };
-    if group.deliverable(keys.gap_epoch()).next().is_some() {
+    if group.deliverable(keys.gap_cycle()).next().is_some() {
         return true;
     }
     let now_ms = keys.now_ms();

@@ -131,10 +131,10 @@ impl<V: Value> Collection<V> {
 
     /// Keeps a removed member as a tombstone, unless tombstones are dropped.
     pub(super) fn add_tombstone(&mut self, name: &[u8], member: Member<V>, tombstones: Tombstones) {
-        if let Tombstones::Keep(gc_epoch) = tombstones
+        if let Tombstones::Keep(gc_cycle) = tombstones
             && !member.is_blank()
         {
-            self.tombstones.insert(name, &Tombstone { member, gc_epoch });
+            self.tombstones.insert(name, &Tombstone { member, gc_cycle });
         }
     }
 

@@ -13,8 +13,8 @@ use headcount_base::{Name, Stamp};
 /// A collection with fewer tombstones than this leaves them to garbage collection.
 const TOMBSTONES_MIN: usize = 2_048;
 
-/// The number of GC epochs, of about a second each, after which a tombstone is overdue.
-const OVERDUE_EPOCHS: u32 = 30;
+/// The number of GC cycles, of about a second each, after which a tombstone is overdue.
+const OVERDUE_CYCLES: u32 = 30;
 
 impl<V: Value> Collection<V> {
     /// Raises the bound of the writing replica if there are many tombstones. Raising it takes a
@@ -35,8 +35,8 @@ impl<V: Value> Collection<V> {
     /// would keep the bound from rising. A new dot wins over a concurrent removal, so members are
     /// renewed only if tombstones are overdue, which means that a node is unreachable.
     fn renew_if_overdue(&mut self, write: &Write) {
-        let now = write.tombstones.gc_epoch().0;
-        if !self.tombstones.values().any(|it| it.gc_epoch.0.saturating_add(OVERDUE_EPOCHS) <= now) {
+        let now = write.tombstones.gc_cycle().0;
+        if !self.tombstones.values().any(|it| it.gc_cycle.0.saturating_add(OVERDUE_CYCLES) <= now) {
             return;
         }
         let names = self.members.iter().map(|member| member.name());
@@ -57,7 +57,7 @@ impl<V: Value> Collection<V> {
         let is_covered = |dot: &Dot| dot.replica == me && dot.stamp <= bound;
         if self.tombstones.values().any(|it| it.member.dots().iter().any(is_covered)) {
             self.reset_vector.raise(me, bound);
-            self.apply_reset_vector(write.tombstones.gc_epoch());
+            self.apply_reset_vector(write.tombstones.gc_cycle());
         }
         if let Some(tracking) = &mut self.tracking {
             tracking.unbounded = self.tombstones.len();

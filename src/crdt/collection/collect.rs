@@ -3,7 +3,7 @@
 
 use super::member::Member;
 use super::{Collection, Series, Tombstone, Value};
-use crate::{Due, GcEpoch, Postponed, ReplicaMap};
+use crate::{Due, GcCycle, Postponed, ReplicaMap};
 use headcount_base::Name;
 
 impl<V: Value> Collection<V> {
@@ -21,8 +21,8 @@ impl<V: Value> Collection<V> {
     /// effect again on a peer that still has it, once a DEL here covers only the later dot.
     ///
     /// A member whose deadline is after `passed_ms` may still be live on another node. It moves to
-    /// the GC epoch `now` as it is, and so does an offer that a new member may still take.
-    pub(crate) fn reset_expired(&mut self, due: Due, now: GcEpoch, passed_ms: u64) -> Postponed {
+    /// the GC cycle `now` as it is, and so does an offer that a new member may still take.
+    pub(crate) fn reset_expired(&mut self, due: Due, now: GcCycle, passed_ms: u64) -> Postponed {
         let has_live_part = |member: &Member<V>| match V::COUNTS {
             true => member.latest().is_some() || member.expiry().is_stamped(),
             false => member.has_only_deadlines() || member.hides_longer_dot(),
@@ -42,7 +42,7 @@ impl<V: Value> Collection<V> {
                     tracking.note(&name, usize::MAX);
                 }
             }
-            self.tombstones.insert(&name, &Tombstone { member, gc_epoch: now });
+            self.tombstones.insert(&name, &Tombstone { member, gc_cycle: now });
         }
         postponed
     }

@@ -2,14 +2,14 @@
 
 use super::layout::table::{MemberRef, MemberTable, scan_position};
 use super::{Tombstone, Value};
-use crate::{Due, GcEpoch};
+use crate::{Due, GcCycle};
 use headcount_base::{Name, Stamp};
 
 /// Members as they were before their deletion. Each is reset when it is read.
 #[derive(Clone, Debug, Default)]
 pub(super) struct DeletedTable<V> {
     members: MemberTable<V>,
-    gc_epoch: GcEpoch,
+    gc_cycle: GcCycle,
     /// The latest stamp of the reset vector, by which the log names the table. It is `None` if
     /// members have deadlines, because their tombstones have to be collected one by one.
     pub(super) id: Option<Stamp>,
@@ -18,7 +18,7 @@ pub(super) struct DeletedTable<V> {
 }
 
 /// A member of a [`DeletedTable`].
-pub(super) struct DeletedMember<'a, V>(MemberRef<'a, V>, GcEpoch);
+pub(super) struct DeletedMember<'a, V>(MemberRef<'a, V>, GcCycle);
 
 impl<'a, V: Value> DeletedMember<'a, V> {
     pub(super) fn name(&self) -> &'a [u8] {
@@ -28,18 +28,18 @@ impl<'a, V: Value> DeletedMember<'a, V> {
     pub(super) fn tombstone(&self) -> Tombstone<V> {
         let mut member = self.0.member().into_owned();
         member.delete();
-        Tombstone { member, gc_epoch: self.1 }
+        Tombstone { member, gc_cycle: self.1 }
     }
 }
 
 impl<V: Value> DeletedTable<V> {
     pub(super) fn new(
         members: MemberTable<V>,
-        gc_epoch: GcEpoch,
+        gc_cycle: GcCycle,
         id: Option<Stamp>,
     ) -> DeletedTable<V> {
         let member_bytes = members.heap_bytes().div_ceil(members.len().max(1));
-        DeletedTable { members, gc_epoch, id, member_bytes }
+        DeletedTable { members, gc_cycle, id, member_bytes }
     }
 
     pub(super) fn len(&self) -> usize {
@@ -51,7 +51,7 @@ impl<V: Value> DeletedTable<V> {
     }
 
     pub(super) fn get(&self, name: &[u8]) -> Option<Tombstone<V>> {
-        Some(DeletedMember(self.members.get(name)?, self.gc_epoch).tombstone())
+        Some(DeletedMember(self.members.get(name)?, self.gc_cycle).tombstone())
     }
 
     pub(super) fn remove(&mut self, name: &[u8]) -> Option<Tombstone<V>> {
@@ -66,12 +66,12 @@ impl<V: Value> DeletedTable<V> {
             let members = self.members.in_block(start.into()..end_of(start));
             let mut members: Vec<_> = members.map(|it| (scan_position(it.name()), it)).collect();
             members.sort_unstable_by_key(|(position, _)| *position);
-            members.into_iter().map(|(position, it)| (position, DeletedMember(it, self.gc_epoch)))
+            members.into_iter().map(|(position, it)| (position, DeletedMember(it, self.gc_cycle)))
         })
     }
 
     pub(super) fn is_due(&self, due: Due) -> bool {
-        due.includes(due.first, self.gc_epoch)
+        due.includes(due.first, self.gc_cycle)
     }
 
     pub(super) fn due(&self, due: Due) -> impl Iterator<Item = (u32, DeletedMember<'_, V>)> {

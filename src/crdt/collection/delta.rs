@@ -16,7 +16,7 @@ use super::unsent::UnsentMembers;
 use super::wire::{CollectionHead, encode_member};
 use super::{Collection, MemberCursor, MemberScan, MemberVisitor, ScanBudget, Structured, Value};
 use crate::wire::Encoder;
-use crate::{FullMembers, GcEpoch};
+use crate::{FullMembers, GcCycle};
 use either::Either::{Left, Right};
 use headcount_base::{Name, Replica};
 use smallvec::SmallVec;
@@ -219,7 +219,7 @@ impl<V: Value> Collection<V> {
 
     /// Adds a member that the collection has neither as a live member nor as a tombstone.
     pub(super) fn put(&mut self, name: &[u8], member: Member<V>) {
-        self.add_member_or_tombstone(name, member, GcEpoch::default());
+        self.add_member_or_tombstone(name, member, GcCycle::default());
     }
 
     /// The state of a member, whether it is live or a tombstone.

@@ -9,7 +9,7 @@ use super::tracking::DeltaTracking;
 use super::wire::{decode_member, encode_member};
 use super::{Collection, Index, Structured, Tombstone, Value};
 use crate::wire::{Decoder, Encoder};
-use crate::{Collections, GcEpoch, Kind, Members, Tombstones};
+use crate::{Collections, GcCycle, Kind, Members, Tombstones};
 use headcount_base::codec::Malformed;
 use headcount_base::{Replica, Stamp};
 use std::marker::PhantomData;
@@ -43,8 +43,8 @@ impl<V: Value> Emptied<V> {
         let mut out = Encoder::new(full.created);
         out.stamps(&full.reset_vector);
         tracking.encode(&mut out);
-        for (name, Tombstone { member, gc_epoch }) in full.tombstones.iter() {
-            out.varint(gc_epoch.0.into());
+        for (name, Tombstone { member, gc_cycle }) in full.tombstones.iter() {
+            out.varint(gc_cycle.0.into());
             encode_member(&mut out, name, &member);
         }
         let emptied = Emptied {
@@ -67,9 +67,9 @@ impl<V: Value> Emptied<V> {
         let mut full =
             Collection { created: self.created, reset_vector, tracking, ..Collection::default() };
         while !from.is_empty() {
-            let (gc_epoch, name) = (GcEpoch(from.varint()? as u32), from.bytes()?);
+            let (gc_cycle, name) = (GcCycle(from.varint()? as u32), from.bytes()?);
             let member = decode_member(&mut from)?;
-            full.tombstones.insert(name, &Tombstone { member, gc_epoch });
+            full.tombstones.insert(name, &Tombstone { member, gc_cycle });
         }
         Ok(full)
     }

@@ -3,7 +3,7 @@
 use super::dots::{Dot, DotState};
 use super::member::Member;
 use super::{Collection, Expiry, MemberDeadline, Structured, Value};
-use crate::{ExternalWrite, GcEpoch, Tombstones, Write};
+use crate::{ExternalWrite, GcCycle, Tombstones, Write};
 use headcount_base::{Name, Replica, Stamp};
 
 impl<V: Value> Collection<V> {
@@ -34,7 +34,7 @@ impl<V: Value> Collection<V> {
                 let mut member = Member::default();
                 edit(&mut member.value);
                 member.put(dot);
-                all.add_member_or_tombstone(name, member, write.tombstones.gc_epoch());
+                all.add_member_or_tombstone(name, member, write.tombstones.gc_cycle());
                 all.note_change(name);
             } else {
                 all.edit_external(write, me, name, |part| {
@@ -154,10 +154,10 @@ impl<V: Value> Collection<V> {
         if part.is_blank() {
             return;
         }
-        self.merge_member(name, &part, write.tombstones.gc_epoch());
+        self.merge_member(name, &part, write.tombstones.gc_cycle());
         if write.tombstones == Tombstones::Drop {
             self.tombstones.remove(name);
-            self.edit_live(name, GcEpoch::default(), Member::collect);
+            self.edit_live(name, GcCycle::default(), Member::collect);
         }
         self.note_change(name);
     }

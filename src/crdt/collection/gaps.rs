@@ -5,7 +5,7 @@ use super::dots::Dot;
 use super::member::Member;
 use super::tracking::DotRange;
 use super::{Collection, Value, compat};
-use crate::GcEpoch;
+use crate::GcCycle;
 use headcount_base::Tag;
 use std::borrow::Cow;
 
@@ -13,7 +13,7 @@ use std::borrow::Cow;
 #[derive(Clone, Copy, Debug)]
 struct DotGap {
     latest: Tag,
-    noticed: GcEpoch,
+    noticed: GcCycle,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -28,7 +28,7 @@ impl DotGaps {
         self.0.capacity() * size_of::<DotGap>()
     }
 
-    fn note(&mut self, latest: Tag, noticed: GcEpoch) {
+    fn note(&mut self, latest: Tag, noticed: GcCycle) {
         match self.0.iter_mut().find(|gap| gap.latest.replica == latest.replica) {
             Some(gap) => gap.latest = gap.latest.max(latest),
             None => self.0.push(DotGap { latest, noticed }),
@@ -43,7 +43,7 @@ impl<V: Value> Collection<V> {
         &mut self,
         dot_range: Option<DotRange>,
         members: impl Iterator<Item = Cow<'m, Member<V>>>,
-        now: GcEpoch,
+        now: GcCycle,
     ) {
         let Some(tracking) = &mut self.tracking else { return };
         // A node's deltas include the entries of its external writers, but no dot range for them.
@@ -64,9 +64,9 @@ impl<V: Value> Collection<V> {
         tracking.gaps = gaps;
     }
 
-    /// For each replica with a gap that was noticed in the GC epoch `since` or later, returns the
+    /// For each replica with a gap that was noticed in the GC cycle `since` or later, returns the
     /// stamp up to which all of its dots are known.
-    pub(crate) fn gaps_since(&self, since: GcEpoch) -> impl Iterator<Item = Tag> {
+    pub(crate) fn gaps_since(&self, since: GcCycle) -> impl Iterator<Item = Tag> {
         self.tracking.iter().flat_map(move |tracking| {
             let recent = tracking.gaps.0.iter().filter(move |gap| gap.noticed >= since);
             recent.map(|gap| Tag::new(tracking.seen(gap.latest.replica), gap.latest.replica))
@@ -87,8 +87,8 @@ mod tests {
         let entry = Member::new(dots.iter().copied().collect(), ());
         let mut collection = Collection::<()>::default();
         collection.tracking.get_or_insert_default();
-        collection.note_gaps(None, [Cow::Owned(entry)].into_iter(), GcEpoch(1));
-        collection.gaps_since(GcEpoch(1)).count()
+        collection.note_gaps(None, [Cow::Owned(entry)].into_iter(), GcCycle(1));
+        collection.gaps_since(GcCycle(1)).count()
     }
 
     #[test]

@@ -7,7 +7,7 @@ use super::{CausalContext, Collection, Index, MemberScan, Series, Structured, To
 use crate::canonical::hash_tag;
 use crate::wire::Encoder;
 use crate::{
-    Collections, Due, Fold, FoldSearch, FoldStep, FullMembers, GcEpoch, Kind, Members, Postponed,
+    Collections, Due, Fold, FoldSearch, FoldStep, FullMembers, GcCycle, Kind, Members, Postponed,
     RetiredWriters, Tombstones, Write,
 };
 use headcount_base::{Name, Replica, Stamp};
@@ -211,9 +211,9 @@ impl<V: Value> FullMembers for Collection<V> {
         self.tombstones.due(due).map(|record| Name::from_slice(record.name())).collect()
     }
 
-    fn move_tombstone(&mut self, name: &[u8], gc_epoch: GcEpoch) {
+    fn move_tombstone(&mut self, name: &[u8], gc_cycle: GcCycle) {
         if let Some(tombstone) = self.tombstones.get(name) {
-            self.tombstones.insert(name, &Tombstone { gc_epoch, ..tombstone });
+            self.tombstones.insert(name, &Tombstone { gc_cycle, ..tombstone });
         }
     }
 
@@ -223,7 +223,7 @@ impl<V: Value> FullMembers for Collection<V> {
         }
     }
 
-    fn reset_expired(&mut self, due: Due, now: GcEpoch, passed_ms: u64) -> Postponed {
+    fn reset_expired(&mut self, due: Due, now: GcCycle, passed_ms: u64) -> Postponed {
         Collection::reset_expired(self, due, now, passed_ms)
     }
 

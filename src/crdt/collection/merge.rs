@@ -5,7 +5,7 @@ use super::location::NameRef;
 use super::member::Member;
 use super::wire::CollectionHead;
 use super::{Collection, Index, Structured, Value};
-use crate::{GcEpoch, Tombstones};
+use crate::{GcCycle, Tombstones};
 use std::borrow::Cow;
 
 impl<V: Value> Collection<V> {
@@ -28,11 +28,11 @@ impl<V: Value> Collection<V> {
         M: Iterator<Item = (NameRef<'m>, Cow<'m, Member<V>>)>,
     {
         self.track(tombstones);
-        let gc_epoch = tombstones.gc_epoch();
+        let gc_cycle = tombstones.gc_cycle();
         self.created = self.created.max(head.created);
         if let Some(theirs) = head.reset_vector.filter(|theirs| !self.reset_vector.covers(theirs)) {
             self.reset_vector.join(theirs);
-            self.apply_reset_vector(gc_epoch);
+            self.apply_reset_vector(gc_cycle);
         }
         self.begin_latest_dots(head.members);
         V::merge_members(self, |all| {
@@ -41,13 +41,13 @@ impl<V: Value> Collection<V> {
                 if let Some(next) = (at % LOADED_AT_ONCE == 0).then(|| ahead.next()).flatten() {
                     all.members.load_members(next.iter().map(|(name, _)| *name));
                 }
-                all.merge_member(&name, &theirs, gc_epoch);
+                all.merge_member(&name, &theirs, gc_cycle);
             }
         });
         self.tidy_expiry_queue();
         let is_contiguous = self.tracking.as_mut().is_none_or(|mine| mine.merge_context(head));
         if V::RECORDS_GAPS {
-            self.note_gaps(head.dot_range, members().map(|(_, member)| member), gc_epoch);
+            self.note_gaps(head.dot_range, members().map(|(_, member)| member), gc_cycle);
         }
         is_contiguous
     }
@@ -57,20 +57,20 @@ impl<V: Value> Collection<V> {
         self.index.clear_arrival_order();
     }
 
-    pub(super) fn merge_member(&mut self, name: &[u8], theirs: &Member<V>, gc_epoch: GcEpoch) {
+    pub(super) fn merge_member(&mut self, name: &[u8], theirs: &Member<V>, gc_cycle: GcCycle) {
         self.note_latest_dots(theirs);
         match V::COUNTS && !self.reset_vector.is_empty() {
-            true => self.merge_after_reset(name, theirs, gc_epoch),
+            true => self.merge_after_reset(name, theirs, gc_cycle),
             false
                 if const { size_of::<V>() == 0 } && self.merge_renewal(name, theirs).is_some() => {}
-            false => self.merge_states(name, theirs, gc_epoch),
+            false => self.merge_states(name, theirs, gc_cycle),
         }
     }
 
     #[inline]
-    pub(super) fn merge_states(&mut self, name: &[u8], theirs: &Member<V>, gc_epoch: GcEpoch) {
+    pub(super) fn merge_states(&mut self, name: &[u8], theirs: &Member<V>, gc_cycle: GcCycle) {
         let mut is_forwarded = false;
-        self.upsert(name, (gc_epoch, false), |all, mine, _| {
+        self.upsert(name, (gc_cycle, false), |all, mine, _| {
             is_forwarded = mine.merge_and_check(theirs);
             mine.apply_reset_vector(&all.reset_vector);
         });
@@ -89,11 +89,11 @@ impl<V: Value> Collection<V> {
     pub(super) fn edit_live(
         &mut self,
         name: &[u8],
-        gc_epoch: GcEpoch,
+        gc_cycle: GcCycle,
         edit: impl FnOnce(&mut Member<V>),
     ) {
         if self.contains(name) {
-            self.upsert(name, (gc_epoch, false), |all, member, _| {
+            self.upsert(name, (gc_cycle, false), |all, member, _| {
                 edit(member);
                 member.apply_reset_vector(&all.reset_vector);
             });

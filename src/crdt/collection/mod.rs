@@ -79,7 +79,7 @@ use structure::Structured;
 pub use value::{Index, Value};
 pub use view::MembersView;
 
-use super::{GcEpoch, ReplicaMap};
+use super::{GcCycle, ReplicaMap};
 use either::Either::{self, Left};
 use headcount_base::expiry_queue::ExpiryQueue;
 use headcount_base::{Name, Replica, Stamp, Tag};
@@ -95,9 +95,9 @@ use tracking::{DeltaTracking, DotRange};
 #[derive(Clone, Debug)]
 struct Tombstone<V> {
     member: Member<V>,
-    /// The GC epoch in which the tombstone was created or last changed. It is local to this node
+    /// The GC cycle in which the tombstone was created or last changed. It is local to this node
     /// and is not merged.
-    gc_epoch: GcEpoch,
+    gc_cycle: GcCycle,
 }
 
 /// An add-wins observed-remove map: members with their dots, and a *reset vector*, which has for

@@ -72,8 +72,8 @@ impl<V: Value> Collection<V> {
     pub(super) fn restore_unexpired(&mut self, now_ms: u64) {
         let early = self.tombstones.iter().filter(|(_, it)| it.member.expires_after(now_ms));
         for name in early.map(|(name, _)| Name::from_slice(name)).collect::<Vec<_>>() {
-            if let Some(Tombstone { member, gc_epoch }) = self.tombstones.remove(&name) {
-                self.add_member_or_tombstone(&name, member, gc_epoch);
+            if let Some(Tombstone { member, gc_cycle }) = self.tombstones.remove(&name) {
+                self.add_member_or_tombstone(&name, member, gc_cycle);
             }
         }
     }
@@ -100,10 +100,10 @@ impl<V: Value> Collection<V> {
             if let Some(tracking) = &mut self.tracking {
                 tracking.remove_member(&name, &member);
             }
-            if let Tombstones::Keep(gc_epoch) = tombstones
+            if let Tombstones::Keep(gc_cycle) = tombstones
                 && leaves_tombstone(&member)
             {
-                self.tombstones.insert(&name, &Tombstone { member, gc_epoch });
+                self.tombstones.insert(&name, &Tombstone { member, gc_cycle });
             }
         });
         self.rebuild_expiry_queue();

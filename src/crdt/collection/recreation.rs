@@ -245,7 +245,7 @@ impl<V: Value> Collection<V> {
     /// Amends the members that `theirs` has created again. Returns whether peers have to receive a
     /// change.
     pub(crate) fn amend_recreated(&mut self, write: &Write, theirs: &Collection<V>) -> bool {
-        let Tombstones::Keep(gc_epoch) = write.tombstones else { return false };
+        let Tombstones::Keep(gc_cycle) = write.tombstones else { return false };
         let mut has_changed = false;
         for (name, theirs) in theirs.known() {
             let mine =
@@ -254,7 +254,7 @@ impl<V: Value> Collection<V> {
             if let Some(amendment) =
                 outliving.or_else(|| self.amendment(&name, &theirs, write.now_ms))
             {
-                self.merge_member(&name, &amendment, gc_epoch);
+                self.merge_member(&name, &amendment, gc_cycle);
                 self.note_change(&name);
                 // A restored value needs a dot, or a removal that has not seen it would hide it.
                 if amendment.dots().is_empty() && amendment.value.has_value() {

@@ -10,7 +10,7 @@ use super::dots::Dot;
 use super::layout::packed::MEMBERS_MAX;
 use super::member::Member;
 use super::{Collection, Series, Structured, Value};
-use crate::{GcEpoch, ReplicaMap, Tombstones, Write};
+use crate::{GcCycle, ReplicaMap, Tombstones, Write};
 use headcount_base::{Name, Stamp, Tag};
 
 /// A collection with up to this many members is deleted member by member.
@@ -29,7 +29,7 @@ impl<V: Value> Collection<V> {
     /// [`Collection::reset`] has to follow.
     pub fn reset_by_vector(&mut self, tombstones: Tombstones) {
         self.track(tombstones);
-        let (Some(tracking), Tombstones::Keep(gc_epoch)) = (&self.tracking, tombstones) else {
+        let (Some(tracking), Tombstones::Keep(gc_cycle)) = (&self.tracking, tombstones) else {
             return;
         };
         let (mut vector, deadlines) = (tracking.seen.clone(), tracking.seen_deadlines());
@@ -37,26 +37,26 @@ impl<V: Value> Collection<V> {
             vector.join(&deadlines);
         }
         vector.join(&self.reset_vector);
-        if self.delete_table(&vector, gc_epoch) {
+        if self.delete_table(&vector, gc_cycle) {
             self.reset_vector = vector;
             self.tracking.iter_mut().for_each(|tracking| tracking.resets.has_vector = V::COUNTS);
         }
     }
 
     /// Removes all dots that the reset vector covers.
-    pub(super) fn apply_reset_vector(&mut self, gc_epoch: GcEpoch) {
+    pub(super) fn apply_reset_vector(&mut self, gc_cycle: GcCycle) {
         let vector = self.reset_vector.clone();
         if self.series.drop_covered(&mut self.index, &vector) {
             self.tracking.iter_mut().for_each(|tracking| tracking.clear_digest());
         }
         if V::Series::EXISTS || self.members.may_have_covered(&vector) {
             if !V::Series::EXISTS && self.len() > MEMBERS_MAX {
-                self.delete_table(&vector, gc_epoch);
+                self.delete_table(&vector, gc_cycle);
             }
             let is_touched = |it: &Member<V>| it.deletable_dots().any(|tag| vector.includes(tag));
             let touched = self.live().filter(|(_, member)| is_touched(member));
             for name in touched.map(|(name, _)| Name::from_slice(&name)).collect::<Vec<_>>() {
-                self.edit_live(&name, gc_epoch, |_| {});
+                self.edit_live(&name, gc_cycle, |_| {});
             }
         }
         if self.live().next().is_none() {
@@ -66,7 +66,7 @@ impl<V: Value> Collection<V> {
         }
         for (name, mut tombstone) in self.tombstones.take_encoded() {
             match tombstone.member.apply_reset_vector(&vector) {
-                true => self.add_member_or_tombstone(&name, tombstone.member, gc_epoch),
+                true => self.add_member_or_tombstone(&name, tombstone.member, gc_cycle),
                 false => self.tombstones.insert(&name, &tombstone),
             }
         }
@@ -74,7 +74,7 @@ impl<V: Value> Collection<V> {
 
     /// Moves the members that `vector` does not cover to a new table, and deletes the old one.
     /// Returns false, and changes nothing, if they are the majority.
-    fn delete_table(&mut self, vector: &ReplicaMap<Stamp>, gc_epoch: GcEpoch) -> bool {
+    fn delete_table(&mut self, vector: &ReplicaMap<Stamp>, gc_cycle: GcCycle) -> bool {
         if self.members.uncovered(vector).nth(self.len() / 2).is_some() {
             return false;
         }
@@ -85,11 +85,11 @@ impl<V: Value> Collection<V> {
         self.tracking.iter_mut().for_each(|tracking| tracking.clear_sums());
         for survivor in table.uncovered(vector) {
             let member = survivor.member().into_owned();
-            self.add_member_or_tombstone(survivor.name(), member, gc_epoch);
+            self.add_member_or_tombstone(survivor.name(), member, gc_cycle);
         }
         if V::COUNTS {
             self.members.iter().for_each(|survivor| table.remove_in_place(survivor.name()));
-            self.tombstones.add_table(DeletedTable::new(table, gc_epoch, id));
+            self.tombstones.add_table(DeletedTable::new(table, gc_cycle, id));
         }
         true
     }
@@ -97,13 +97,13 @@ impl<V: Value> Collection<V> {
     /// Merges a member of a hash or sorted set that has a reset vector. The result is forwarded if
     /// `theirs` has a write that did not know of the deletion.
     #[cold]
-    pub(super) fn merge_after_reset(&mut self, name: &[u8], theirs: &Member<V>, gc_epoch: GcEpoch) {
+    pub(super) fn merge_after_reset(&mut self, name: &[u8], theirs: &Member<V>, gc_cycle: GcCycle) {
         let mut theirs = theirs.clone();
         theirs.apply_reset_vector(&self.reset_vector);
         let is_deleted = |dot: &Dot| !dot.is_write() && self.reset_vector.includes(dot.tag());
         let before = theirs.latest().and_then(|_| self.find(name)).map(|it| it.into_owned());
         let before = before.filter(|it| it.dots().iter().any(is_deleted));
-        self.merge_states(name, &theirs, gc_epoch);
+        self.merge_states(name, &theirs, gc_cycle);
         if let Some(before) = before
             && self.find(name).is_some_and(|after| *after != before && *after != theirs)
         {

@@ -121,7 +121,7 @@ impl<V: Value> Collection<V> {
     ) -> Option<()> {
         let mut after = self.live_member(name)?.into_owned();
         after.kill(|dot| removed.contains(&dot.replica));
-        self.merge_member(name, &after, tombstones.gc_epoch());
+        self.merge_member(name, &after, tombstones.gc_cycle());
         self.note_removed(name);
         sum.into_iter().for_each(|(name, value)| self.correct(&name, value, tombstones));
         Some(())
@@ -146,7 +146,7 @@ impl<V: Value> Collection<V> {
         let Some(after) = self.live_member(name).and_then(|it| it.folded(step, fold)) else {
             return false;
         };
-        self.merge_member(name, &after, tombstones.gc_epoch());
+        self.merge_member(name, &after, tombstones.gc_cycle());
         self.note_removed(name);
         true
     }
@@ -162,7 +162,7 @@ impl<V: Value> Collection<V> {
         for (name, theirs) in newer.live().filter(|(_, it)| is_comparison || is_folded(&it.value)) {
             let mine = self.get(&name).unwrap_or_default();
             if is_comparison {
-                self.edit_live(&name, tombstones.gc_epoch(), |it| it.kill_dots_before(&theirs));
+                self.edit_live(&name, tombstones.gc_cycle(), |it| it.kill_dots_before(&theirs));
             }
             if let Some(resets) = mine.fold_change(change, &theirs.value) {
                 self.correct(&name, resets, tombstones);

@@ -1,12 +1,12 @@
 //! A block of encoded tombstones, in the scan order of their members.
 //!
 //! A record has the member's position in scan order and the length of the rest, which is the GC
-//! epoch, the name and the member. The bytes exist only in memory, so their format may change.
+//! cycle, the name and the member. The bytes exist only in memory, so their format may change.
 
 use super::member::Member;
 use super::wire::{decode_member, encode_member};
 use super::{Tombstone, Value};
-use crate::GcEpoch;
+use crate::GcCycle;
 use crate::wire::{Decoder, Encoder};
 use headcount_base::codec::{Malformed, Reader, put_bytes};
 use std::ops::Range;
@@ -19,8 +19,8 @@ const WRITTEN_HERE: &str = "the bytes are those that `TombstoneBlock::insert` ha
 #[derive(Clone, Debug, Default)]
 pub(super) struct TombstoneBlock {
     bytes: Vec<u8>,
-    /// No tombstone has an earlier GC epoch, unless it is [held](GcEpoch::HELD).
-    pub(super) earliest: Option<GcEpoch>,
+    /// No tombstone has an earlier GC cycle, unless it is [held](GcCycle::HELD).
+    pub(super) earliest: Option<GcCycle>,
     pub(super) may_have_held: bool,
 }
 
@@ -37,8 +37,8 @@ impl<'a> TombstoneRecord<'a> {
         (from.varint().expect(WRITTEN_HERE), from.bytes().expect(WRITTEN_HERE))
     }
 
-    pub(super) fn gc_epoch(self) -> GcEpoch {
-        GcEpoch((self.head().0 >> 1) as u32)
+    pub(super) fn gc_cycle(self) -> GcCycle {
+        GcCycle((self.head().0 >> 1) as u32)
     }
 
     pub(super) fn name(self) -> &'a [u8] {
@@ -52,7 +52,7 @@ impl<'a> TombstoneRecord<'a> {
                 0 => Member::new(Default::default(), V::decode(from)?),
                 _ => decode_member(from)?,
             };
-            Ok(Tombstone { member, gc_epoch: GcEpoch((head >> 1) as u32) })
+            Ok(Tombstone { member, gc_cycle: GcCycle((head >> 1) as u32) })
         };
         decode(&mut Decoder::in_memory(base_ms, self.body)).expect(WRITTEN_HERE)
     }
@@ -76,11 +76,11 @@ impl TombstoneBlock {
     pub(super) fn insert<V: Value>(
         &mut self,
         (position, name): (u32, &[u8]),
-        Tombstone { member, gc_epoch }: &Tombstone<V>,
+        Tombstone { member, gc_cycle }: &Tombstone<V>,
         base_ms: u64,
     ) {
         let (mut body, has_dots) = (Encoder::in_memory(base_ms), !member.dots().is_empty());
-        body.varint(u64::from(gc_epoch.0) << 1 | u64::from(has_dots));
+        body.varint(u64::from(gc_cycle.0) << 1 | u64::from(has_dots));
         if has_dots {
             encode_member(&mut body, name, member);
         } else {
@@ -95,7 +95,7 @@ impl TombstoneBlock {
         self.bytes.extend_from_slice(&position.to_le_bytes());
         put_bytes(&mut self.bytes, &body);
         self.bytes[at..].rotate_left(end - at);
-        self.note(*gc_epoch);
+        self.note(*gc_cycle);
     }
 
     pub(super) fn remove<V: Value>(
@@ -118,7 +118,7 @@ impl TombstoneBlock {
         for (range, record) in self.located() {
             if is_kept(record) {
                 kept.bytes.extend_from_slice(&self.bytes[range]);
-                kept.note(record.gc_epoch());
+                kept.note(record.gc_cycle());
             } else {
                 dropped += 1;
             }
@@ -140,10 +140,10 @@ impl TombstoneBlock {
         Some((position, second))
     }
 
-    fn note(&mut self, gc_epoch: GcEpoch) {
-        match gc_epoch {
-            GcEpoch::HELD => self.may_have_held = true,
-            _ => self.earliest = Some(self.earliest.map_or(gc_epoch, |it| it.min(gc_epoch))),
+    fn note(&mut self, gc_cycle: GcCycle) {
+        match gc_cycle {
+            GcCycle::HELD => self.may_have_held = true,
+            _ => self.earliest = Some(self.earliest.map_or(gc_cycle, |it| it.min(gc_cycle))),
         }
     }
 

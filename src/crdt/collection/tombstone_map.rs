@@ -201,7 +201,7 @@ impl<V: Value> TombstoneMap<V> {
     pub(super) fn due(&self, due: Due) -> impl Iterator<Item = TombstoneRef<'_, V>> {
         let blocks = self.blocks.iter().flat_map(move |blocks| blocks.due(due));
         let records = blocks.flat_map(|(_, block)| block.records());
-        let records = records.filter(move |it| due.includes(it.position, it.gc_epoch()));
+        let records = records.filter(move |it| due.includes(it.position, it.gc_cycle()));
         self.in_scan_order(records, self.table.iter().flat_map(move |table| table.due(due)))
     }
 
@@ -211,7 +211,7 @@ impl<V: Value> TombstoneMap<V> {
         let Some(blocks) = &mut self.blocks else { return };
         for start in blocks.due(due).map(|(start, _)| start).collect::<Vec<_>>() {
             blocks.count -= blocks
-                .edit(start, |block| block.retain(|it| !due.includes(it.position, it.gc_epoch())));
+                .edit(start, |block| block.retain(|it| !due.includes(it.position, it.gc_cycle())));
         }
         self.blocks.take_if(|blocks| blocks.count == 0);
     }

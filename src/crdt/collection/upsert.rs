@@ -2,17 +2,17 @@
 //! one has the same in [`Packed::upsert`](super::Packed::upsert).
 
 use super::{Collection, Index, Member, Value};
-use crate::{GcEpoch, Tombstones};
+use crate::{GcCycle, Tombstones};
 
 impl<V: Value> Collection<V> {
     /// Adds or changes a member, and keeps the digest, the index and the expiry queue up to date.
     /// `edit` gets what is known of the member, and whether that is live. A member that is not live
-    /// afterwards becomes a tombstone of `gc_epoch`. With `stays_live` the caller rules that out.
+    /// afterwards becomes a tombstone of `gc_cycle`. With `stays_live` the caller rules that out.
     #[inline]
     pub(super) fn upsert(
         &mut self,
         name: &[u8],
-        (gc_epoch, stays_live): (GcEpoch, bool),
+        (gc_cycle, stays_live): (GcCycle, bool),
         edit: impl FnOnce(&mut Self, &mut Member<V>, bool),
     ) {
         let location = self.locate(name);
@@ -21,11 +21,11 @@ impl<V: Value> Collection<V> {
             let mut member = tombstone.as_ref().map(|it| it.member.clone()).unwrap_or_default();
             edit(self, &mut member, false);
             return match tombstone {
-                // An unchanged tombstone keeps its GC epoch; a later one would delay its
+                // An unchanged tombstone keeps its GC cycle; a later one would delay its
                 // collection.
                 Some(known) if known.member == member => self.tombstones.insert(name, &known),
                 _ if stays_live || member.is_live() => self.put_live(location, name, member, None),
-                _ => self.add_tombstone(name, member, Tombstones::Keep(gc_epoch)),
+                _ => self.add_tombstone(name, member, Tombstones::Keep(gc_cycle)),
             };
         };
         // The deadline changes if the latest dot is removed.
@@ -43,7 +43,7 @@ impl<V: Value> Collection<V> {
         } else {
             self.clear(&location, name);
             self.tidy_after_removal();
-            self.add_tombstone(name, member, Tombstones::Keep(gc_epoch));
+            self.add_tombstone(name, member, Tombstones::Keep(gc_cycle));
         }
     }
 
@@ -54,11 +54,11 @@ impl<V: Value> Collection<V> {
         &mut self,
         name: &[u8],
         member: Member<V>,
-        gc_epoch: GcEpoch,
+        gc_cycle: GcCycle,
     ) {
         match member.is_live() {
             true => self.put_live(self.location_for(name), name, member, None),
-            false => self.add_tombstone(name, member, Tombstones::Keep(gc_epoch)),
+            false => self.add_tombstone(name, member, Tombstones::Keep(gc_cycle)),
         }
     }
 }

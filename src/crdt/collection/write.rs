@@ -22,7 +22,7 @@ impl<V: Value> Collection<V> {
         }
         self.begin_dot_range(write.replica());
         let mut is_new = false;
-        self.upsert(name, (write.tombstones.gc_epoch(), true), |all, member, is_live| {
+        self.upsert(name, (write.tombstones.gc_cycle(), true), |all, member, is_live| {
             all.note_replaced(member, write.replica());
             is_new = member.write(write, deadline, is_live, edit);
         });
@@ -40,7 +40,7 @@ impl<V: Value> Collection<V> {
     /// neither survives a concurrent removal nor overrides a deadline that is still in flight.
     pub(crate) fn correct(&mut self, name: &[u8], value: V, tombstones: Tombstones) {
         self.track(tombstones);
-        self.merge_member(name, &Member::new(Dots::default(), value), tombstones.gc_epoch());
+        self.merge_member(name, &Member::new(Dots::default(), value), tombstones.gc_cycle());
         self.note_change(name);
     }
 
@@ -72,7 +72,7 @@ impl<V: Value> Collection<V> {
         let series = std::mem::take(&mut self.series);
         self.expiry_queue.clear();
         self.index = V::Index::default();
-        let (Some(tracking), Tombstones::Keep(gc_epoch)) = (&mut self.tracking, tombstones) else {
+        let (Some(tracking), Tombstones::Keep(gc_cycle)) = (&mut self.tracking, tombstones) else {
             return;
         };
         tracking.clear_sums();
@@ -96,7 +96,7 @@ impl<V: Value> Collection<V> {
             drop_covered_dots(&mut tombstone.member);
             if tombstone.member.latest().is_some() {
                 tombstone.member.delete();
-                tombstone.gc_epoch = gc_epoch;
+                tombstone.gc_cycle = gc_cycle;
                 tracking.note(&name, self.tombstones.len() + 1);
             }
             if !tombstone.member.is_blank() {
@@ -108,7 +108,7 @@ impl<V: Value> Collection<V> {
             member.delete();
             if !member.is_blank() {
                 tracking.note(&name, self.tombstones.len() + 1);
-                self.tombstones.insert(&name, &Tombstone { member, gc_epoch });
+                self.tombstones.insert(&name, &Tombstone { member, gc_cycle });
             }
         }
         if had_deadlines {

@@ -4,7 +4,7 @@ use super::Key;
 use super::dropped::{Dropped, DroppedPart};
 #[cfg(doc)]
 use crate::Collection;
-use crate::{Due, GcEpoch, Incarnation, Postponed};
+use crate::{Due, GcCycle, Incarnation, Postponed};
 use headcount_base::Tag;
 
 impl Key {
@@ -47,7 +47,7 @@ impl Key {
             for members in collections.each_mut() {
                 for name in members.due_names(due) {
                     if is_needed(*id, &name) {
-                        members.move_tombstone(&name, GcEpoch::HELD);
+                        members.move_tombstone(&name, GcCycle::HELD);
                     } else if due.has_held {
                         members.move_tombstone(&name, due.upto);
                     }
@@ -62,7 +62,7 @@ impl Key {
         &mut self,
         now_ms: u64,
         due: Due,
-        now: GcEpoch,
+        now: GcCycle,
         passed_ms: u64,
     ) -> Postponed {
         let members = self.present_mut(now_ms).flat_map(|it| it.collections.each_mut());
@@ -145,7 +145,7 @@ impl Key {
     /// Drops all tombstones and expired incarnations at once, on a node that has neither peers nor
     /// a log.
     pub fn collect_all(&mut self, now_ms: u64) {
-        let upto = GcEpoch(u32::MAX);
+        let upto = GcCycle(u32::MAX);
         self.incarnations.retain(|incarnation| {
             !incarnation.is_past(now_ms) && incarnation.collect(upto.into(), true)
         });

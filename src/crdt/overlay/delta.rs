@@ -1,7 +1,7 @@
 //! Deltas: parts of an overlay that peers merge into their state.
 
 use super::{Overlay, OverlayCells, UnstableCell};
-use crate::{GcEpoch, ReplicaMap};
+use crate::{GcCycle, ReplicaMap};
 use headcount_base::{Replica, Stamp, Tag};
 
 /// This node's changes to an overlay since the last delta.
@@ -140,8 +140,8 @@ impl<C: OverlayCells> Overlay<C> {
     }
 
     pub(super) fn add_received(&mut self, position: u32, tag: Tag, value: Option<u8>) {
-        let gc_epoch = GcEpoch::default();
-        self.add_unstable(C::key(position, tag.replica), UnstableCell { tag, value, gc_epoch });
+        let gc_cycle = GcCycle::default();
+        self.add_unstable(C::key(position, tag.replica), UnstableCell { tag, value, gc_cycle });
     }
 
     pub(super) fn stamps(&self) -> [&ReplicaMap<Stamp>; 4] {
@@ -151,7 +151,7 @@ impl<C: OverlayCells> Overlay<C> {
 
 #[cfg(test)]
 mod tests {
-    use crate::{BitOverlay, GcEpoch, Tombstones, Write};
+    use crate::{BitOverlay, GcCycle, Tombstones, Write};
     use headcount_base::{Replica, Stamp, Tag};
 
     const DELETER: Replica = Replica { node: 1, epoch: 1 };
@@ -174,7 +174,7 @@ mod tests {
     fn a_forwarded_deletion_removes_stable_cells() {
         let mut overlay = BitOverlay::default();
         set_bit(&mut overlay, DELETER.node);
-        overlay.collect(GcEpoch(u32::MAX), true);
+        overlay.collect(GcCycle(u32::MAX), true);
         overlay.merge(&delete(&overlay).1, Tombstones::KEEP);
         assert!(!overlay.has_value());
     }
@@ -186,13 +186,13 @@ mod tests {
         let (mut overlay, part) = delete(&overlay);
         set_bit(&mut overlay, 2);
         let mut peer = overlay.clone();
-        peer.collect(GcEpoch(5), true);
-        overlay.collect(GcEpoch(5), false);
-        overlay.merge(&part, Tombstones::Keep(GcEpoch(6)));
-        overlay.collect(GcEpoch(5), true);
+        peer.collect(GcCycle(5), true);
+        overlay.collect(GcCycle(5), false);
+        overlay.merge(&part, Tombstones::Keep(GcCycle(6)));
+        overlay.collect(GcCycle(5), true);
         peer.merge(&overlay, Tombstones::KEEP);
-        peer.collect(GcEpoch(6), true);
-        overlay.collect(GcEpoch(6), true);
+        peer.collect(GcCycle(6), true);
+        overlay.collect(GcCycle(6), true);
         assert_eq!(peer, overlay);
     }
 
@@ -201,7 +201,7 @@ mod tests {
         let mut overlay = BitOverlay::default();
         set_bit(&mut overlay, DELETER.node);
         let (mut overlay, part) = delete(&overlay);
-        overlay.collect(GcEpoch(u32::MAX), true);
+        overlay.collect(GcCycle(u32::MAX), true);
         set_bit(&mut overlay, 2);
         let digest = overlay.digest();
         overlay.merge(&part, Tombstones::KEEP);

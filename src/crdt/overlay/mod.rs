@@ -20,7 +20,7 @@ pub(crate) use registers::RegisterRanks;
 
 use super::canonical::hash_tag;
 use super::wire::{Decoder, Encoder};
-use super::{GcEpoch, ReplicaMap, Tombstones, Write};
+use super::{GcCycle, ReplicaMap, Tombstones, Write};
 use delta::UnsentChanges;
 use headcount_base::codec::Malformed;
 use headcount_base::{Replica, Stamp, Tag, assert_rule, is_planted};
@@ -91,9 +91,9 @@ struct UnstableCell {
     tag: Tag,
     /// The cell's value, or `None` if it is reset.
     value: Option<u8>,
-    /// The GC epoch in which the cell last changed here. It is local to this node and is not
+    /// The GC cycle in which the cell last changed here. It is local to this node and is not
     /// merged.
-    gc_epoch: GcEpoch,
+    gc_cycle: GcCycle,
 }
 
 /// Bits or registers over a string. The module documentation explains unstable and stable cells.
@@ -154,10 +154,10 @@ impl<C: OverlayCells> Overlay<C> {
     /// Writes a cell. The tag must be later than all tags in the overlay.
     pub(crate) fn put(&mut self, write: &Write, position: u32, value: u8) {
         let key = C::key(position, write.replica());
-        let gc_epoch = write.tombstones.gc_epoch();
+        let gc_cycle = write.tombstones.gc_cycle();
         let kept = if C::REPLACES { None } else { self.living(key) };
         let value = kept.map_or(value, |kept| kept.max(value));
-        self.unstable.insert(key, UnstableCell { tag: write.tag, value: Some(value), gc_epoch });
+        self.unstable.insert(key, UnstableCell { tag: write.tag, value: Some(value), gc_cycle });
         self.visible.put(position, value);
         self.seen.raise(write.replica(), write.stamp());
         self.unsent_changes.note(key, self.unstable.len());
@@ -165,7 +165,7 @@ impl<C: OverlayCells> Overlay<C> {
 
     /// Resets everything that this node has seen (DEL, SET).
     pub(crate) fn reset(&mut self, tombstones: Tombstones) {
-        let Tombstones::Keep(gc_epoch) = tombstones else {
+        let Tombstones::Keep(gc_cycle) = tombstones else {
             *self = Overlay::default();
             return;
         };
@@ -175,7 +175,7 @@ impl<C: OverlayCells> Overlay<C> {
         self.reset_vector.join(&self.stable);
         for unstable in self.unstable.values_mut().filter(|unstable| unstable.value.is_some()) {
             self.reset_vector.raise(unstable.tag.replica, unstable.tag.stamp);
-            (unstable.value, unstable.gc_epoch) = (None, gc_epoch);
+            (unstable.value, unstable.gc_cycle) = (None, gc_cycle);
         }
         self.visible = C::default();
         self.stable_reset.join(&std::mem::take(&mut self.stable));
@@ -183,7 +183,7 @@ impl<C: OverlayCells> Overlay<C> {
     }
 
     pub(crate) fn merge(&mut self, other: &Overlay<C>, tombstones: Tombstones) {
-        let gc_epoch = tombstones.gc_epoch();
+        let gc_cycle = tombstones.gc_cycle();
         let mut must_rebuild = self.is_stable_reset_by(other);
         let must_join = !other.stable.is_empty() && !other.is_stable_reset_by(self);
         let later = Later::of(&self.seen, &other.seen);
@@ -196,10 +196,10 @@ impl<C: OverlayCells> Overlay<C> {
         let mut dead = if other.stable_reset.is_empty() {
             Vec::new()
         } else {
-            self.apply_stable_reset(gc_epoch)
+            self.apply_stable_reset(gc_cycle)
         };
         for (key, theirs) in &other.unstable {
-            if self.merge_unstable(*key, theirs, gc_epoch) {
+            if self.merge_unstable(*key, theirs, gc_cycle) {
                 dead.push(*key);
             }
         }
@@ -215,13 +215,13 @@ impl<C: OverlayCells> Overlay<C> {
         }
     }
 
-    /// Makes the cells up to the GC epoch `upto` stable, which all nodes must have. If the `whole`
+    /// Makes the cells up to the GC cycle `upto` stable, which all nodes must have. If the `whole`
     /// key is causally stable, also drops the reset vectors.
-    pub(crate) fn collect(&mut self, upto: GcEpoch, whole: bool) {
+    pub(crate) fn collect(&mut self, upto: GcCycle, whole: bool) {
         let stable = &mut self.stable;
         self.unstable.retain(|_, unstable| {
-            let stays = unstable.gc_epoch > upto && !is_planted!(PlainTooEarly);
-            assert_rule!("R6", stays || unstable.gc_epoch <= upto, "an unconfirmed cell is stable");
+            let stays = unstable.gc_cycle > upto && !is_planted!(PlainTooEarly);
+            assert_rule!("R6", stays || unstable.gc_cycle <= upto, "an unconfirmed cell is stable");
             if !stays && unstable.value.is_some() {
                 stable.raise(unstable.tag.replica, unstable.tag.stamp);
             }
@@ -320,11 +320,11 @@ impl<C: OverlayCells> Overlay<C> {
 
     /// Resets the unstable cells that another node has reset as stable ones. Returns those that
     /// were live.
-    fn apply_stable_reset(&mut self, gc_epoch: GcEpoch) -> Vec<C::Key> {
+    fn apply_stable_reset(&mut self, gc_cycle: GcCycle) -> Vec<C::Key> {
         let mut dead = Vec::new();
         for (key, unstable) in &mut self.unstable {
             if unstable.value.is_some() && self.stable_reset.includes(unstable.tag) {
-                (unstable.value, unstable.gc_epoch) = (None, gc_epoch);
+                (unstable.value, unstable.gc_cycle) = (None, gc_cycle);
                 dead.push(*key);
             }
         }
@@ -333,7 +333,7 @@ impl<C: OverlayCells> Overlay<C> {
 
     /// Merges an unstable cell of another state. Returns true if a visible value has to be rebuilt,
     /// because it was reset or has become lower.
-    fn merge_unstable(&mut self, key: C::Key, theirs: &UnstableCell, gc_epoch: GcEpoch) -> bool {
+    fn merge_unstable(&mut self, key: C::Key, theirs: &UnstableCell, gc_cycle: GcCycle) -> bool {
         let value = theirs.value.filter(|_| !self.stable_reset.includes(theirs.tag));
         let theirs = &UnstableCell { value, ..*theirs };
         let mine = self.unstable.get(&key);
@@ -345,7 +345,7 @@ impl<C: OverlayCells> Overlay<C> {
         }
         let before = self.living(key);
         self.seen.raise(theirs.tag.replica, theirs.tag.stamp);
-        self.unstable.insert(key, UnstableCell { gc_epoch, ..*theirs });
+        self.unstable.insert(key, UnstableCell { gc_cycle, ..*theirs });
         if let Some(value) = theirs.value {
             self.visible.put(C::position(key), value);
         }

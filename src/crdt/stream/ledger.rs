@@ -6,7 +6,7 @@
 
 use super::bodies::{put_id, read_id};
 use super::{EntryId, Stream, StreamPart};
-use crate::{GcEpoch, ReplicaMap};
+use crate::{GcCycle, ReplicaMap};
 use headcount_base::codec::{Malformed, Reader, put_varint};
 use headcount_base::{Name, Replica};
 use std::sync::OnceLock;
@@ -235,7 +235,7 @@ impl Stream {
     /// arrive before the ledgers, so these are taken to count, too.
     pub fn presumed_counting_writers(&self) -> impl Iterator<Item = Replica> {
         let writes = &self.index().ledgers().writes;
-        let awaited = self.gaps_since(GcEpoch(0)).map(|known| known.replica);
+        let awaited = self.gaps_since(GcCycle(0)).map(|known| known.replica);
         let awaited = awaited.filter(|writer| writes.iter().all(|it| it.writer != *writer));
         self.counting_writers().chain(awaited)
     }

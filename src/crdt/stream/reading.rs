@@ -7,15 +7,15 @@ use super::{
     StreamEntry, StreamPart, TokenSettings,
 };
 use crate::rank_tree::RankIter;
-use crate::{GcEpoch, Series};
+use crate::{GcCycle, Series};
 use headcount_base::{Name, Replica, Stamp, Tag};
 use smallvec::SmallVec;
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
-/// The number of GC epochs, of about a second each, for which entries wait at a causal gap. The
+/// The number of GC cycles, of about a second each, for which entries wait at a causal gap. The
 /// wait is limited because the missing entries may be lost with their writer.
-const GAP_EPOCHS: u32 = 60;
+const GAP_CYCLES: u32 = 60;
 
 impl Stream {
     pub fn find_part(&self, name: PartName<'_>) -> Option<StreamPart> {
@@ -98,7 +98,7 @@ impl Stream {
 
     /// Whether entries have arrived although earlier ones of their writer are missing.
     pub fn has_gaps(&self) -> bool {
-        self.gaps_since(GcEpoch(0)).next().is_some()
+        self.gaps_since(GcCycle(0)).next().is_some()
     }
 
     pub fn group<'s>(&'s self, name: &'s [u8]) -> Option<ConsumerGroup<'s>> {
@@ -192,11 +192,11 @@ impl<'s> ConsumerGroup<'s> {
         })
     }
 
-    /// The undelivered entries that consumers may receive in the GC epoch `now`. An entry after a
+    /// The undelivered entries that consumers may receive in the GC cycle `now`. An entry after a
     /// causal gap is held back, because the group would otherwise skip the missing entries of its
     /// writer.
-    pub fn deliverable(&self, now: GcEpoch) -> impl Iterator<Item = StreamEntry<'s>> + use<'s> {
-        let since = GcEpoch(now.0.saturating_sub(GAP_EPOCHS));
+    pub fn deliverable(&self, now: GcCycle) -> impl Iterator<Item = StreamEntry<'s>> + use<'s> {
+        let since = GcCycle(now.0.saturating_sub(GAP_CYCLES));
         let gaps: Vec<Tag> = self.stream.gaps_since(since).collect();
         self.undelivered().filter(move |entry| {
             let Tag { stamp, replica } = entry.tag();

@@ -65,8 +65,8 @@ pub struct Preference {
 /// Whether requests are forwarded to a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Presence {
-    /// The node serves clients. Each boot of a node has another mark.
-    Online { boot_mark: u64 },
+    /// The node serves clients. Each boot of a node has another nonce.
+    Online { boot_nonce: u64 },
     /// The node has been unreachable, loading or stopping since this time (monotonic ms). It gets
     /// no new requests, and may still answer those that it has.
     Offline { since_ms: MonoMs },
@@ -217,7 +217,7 @@ fn presence(
         _ => engine.settings().node_timeout_ms,
     };
     match before {
-        _ if peer.is_online() => Presence::Online { boot_mark: peer.boot_mark },
+        _ if peer.is_online() => Presence::Online { boot_nonce: peer.boot_nonce },
         Some(Presence::Offline { since_ms }) if now_ms >= since_ms + timeout_ms => Presence::Down,
         Some(unchanged @ (Presence::Offline { .. } | Presence::Down)) => unchanged,
         Some(Presence::Online { .. }) | None => Presence::Offline { since_ms: now_ms },

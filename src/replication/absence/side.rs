@@ -1,6 +1,6 @@
 //! A *side* is a set of members that have all stopped exchanging data with the others.
 //!
-//! Each of them announces the absent members with a random mark, and withdraws that before any data
+//! Each of them announces the absent members with a nonce, and withdraws that before any data
 //! goes to or comes from one of them. Once all announce the same, a node fetches what the others
 //! have, and notes all names that it then has. That is its *fence*: no absent member knows what is
 //! written here under another name. The names of an earlier fence serve as well, as long as the
@@ -25,10 +25,10 @@ pub(crate) struct Side {
     pub(crate) view: u64,
     /// The ids of the absent members, in ascending order.
     pub(crate) absent: Vec<NodeId>,
-    mark: u64,
+    nonce: u64,
     /// The size of the garbage when all nodes of the side were last connected.
     pub(crate) connected_bytes: u64,
-    /// The id of the fence, which is a digest of all marks, and how far this node has built it.
+    /// The id of the fence, which is a digest of all nonces, and how far this node has built it.
     fence: Option<(u64, FenceStage)>,
 }
 
@@ -67,12 +67,12 @@ pub(crate) struct FenceFacts<'a> {
 }
 
 impl Side {
-    pub(crate) fn new(view: u64, absent: Vec<NodeId>, mark: u64, connected_bytes: u64) -> Side {
-        Side { view, absent, mark, connected_bytes, fence: None }
+    pub(crate) fn new(view: u64, absent: Vec<NodeId>, nonce: u64, connected_bytes: u64) -> Side {
+        Side { view, absent, nonce, connected_bytes, fence: None }
     }
 
     pub(crate) fn report(&self) -> SideReport {
-        SideReport { absent: self.absent.clone(), mark: self.mark, fence: self.fence() }
+        SideReport { absent: self.absent.clone(), nonce: self.nonce, fence: self.fence() }
     }
 
     /// The id of the fence, if it is active.
@@ -100,7 +100,7 @@ impl Side {
         reports.view.others().map(|entry| entry.node).filter(|node| !self.absent.contains(node))
     }
 
-    /// Gives up the fence if a node has withdrawn its mark.
+    /// Gives up the fence if a node has withdrawn its nonce.
     pub(crate) fn check_fence(&mut self, reports: VersionReports<'_>) {
         let agreed = self.agreed_id(reports);
         self.fence.take_if(|(id, _)| Some(*id) != agreed);
@@ -162,10 +162,13 @@ impl Side {
 
     /// The id of the fence, if all nodes of the side announce the same absent members.
     fn agreed_id(&self, reports: VersionReports<'_>) -> Option<u64> {
-        self.others(reports).try_fold(boots_digest([(reports.view.me(), self.mark)]), |id, node| {
-            let report = reports.of(node).filter(|report| report.view == self.view)?;
-            let side = report.side.as_ref().filter(|side| side.absent == self.absent)?;
-            Some(id.wrapping_add(boots_digest([(node, side.mark)])))
-        })
+        self.others(reports).try_fold(
+            boots_digest([(reports.view.me(), self.nonce)]),
+            |id, node| {
+                let report = reports.of(node).filter(|report| report.view == self.view)?;
+                let side = report.side.as_ref().filter(|side| side.absent == self.absent)?;
+                Some(id.wrapping_add(boots_digest([(node, side.nonce)])))
+            },
+        )
     }
 }

@@ -21,7 +21,7 @@ pub(super) struct RoundTombstones {
     /// them.
     listed: Vec<SharedTombstones>,
     /// The keys whose tombstones were sent. While nothing is collected, as during moves, a key that
-    /// is often deleted is listed in many GC epochs, but has to be sent only once.
+    /// is often deleted is listed in many GC cycles, but has to be sent only once.
     sent: HashSet<DbKey>,
     /// The keys that a merge has revived during this round. The asking node would miss them: they
     /// had no value when it asked for states, and have one when it asks for tombstones.

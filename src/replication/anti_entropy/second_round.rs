@@ -25,7 +25,7 @@ pub(crate) enum SecondRound {
 }
 
 impl SecondRound {
-    /// Returns true, once, when the second round is due. Call this after closing a GC epoch, unless
+    /// Returns true, once, when the second round is due. Call this after closing a GC cycle, unless
     /// a round is in progress or due.
     pub(crate) fn take_due(
         &mut self,

@@ -26,7 +26,7 @@ pub(crate) struct SyncServer {
 
 impl SyncServer {
     /// Whether this is the first question about tombstones in the current round. Its answer is
-    /// taken from the collector, so the current GC epoch has to be closed first.
+    /// taken from the collector, so the current GC cycle has to be closed first.
     pub(crate) fn wants_tombstones(&self, ask: &SyncRequest) -> bool {
         ask.round == self.round
             && match &ask.what {
@@ -252,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_that_is_deleted_in_many_gc_epochs_is_sent_once() {
+    fn a_key_that_is_deleted_in_many_gc_cycles_is_sent_once() {
         let me = Replica { node: 1, epoch: 1 };
         let keyspace = Keyspace::new(1, me, ChangeHistory::Replicated, 0);
         let (key, mut state) = (KeyRef::new(0, b"key"), State::default());

@@ -116,9 +116,9 @@ impl ReplicationEngine {
         self.peers.advance_rounds(keyspace, now);
     }
 
-    /// Lists up to `budget` tombstones of the GC epoch that is being closed. Once all are listed,
-    /// this drains them and closes the GC epoch.
-    pub(super) fn close_gc_epoch(&mut self, keyspace: &Keyspace, budget: usize, now: Now) {
+    /// Lists up to `budget` tombstones of the GC cycle that is being closed. Once all are listed,
+    /// this drains them and closes the GC cycle.
+    pub(super) fn close_gc_cycle(&mut self, keyspace: &Keyspace, budget: usize, now: Now) {
         let Some(listed) = self.garbage.list_some(keyspace, budget, facts!(self), now) else {
             return;
         };

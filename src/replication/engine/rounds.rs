@@ -98,10 +98,10 @@ impl ReplicationEngine {
             // peer may not have pulled them before. So all tombstones have to be listed now.
             let effects = self.garbage.check_side(facts!(self), now);
             self.carry_out(effects);
-            self.close_gc_epoch(keyspace, usize::MAX, now);
+            self.close_gc_cycle(keyspace, usize::MAX, now);
             let effects = self.garbage.begin_closing(keyspace, facts!(self), now);
             self.carry_out(effects);
-            self.close_gc_epoch(keyspace, usize::MAX, now);
+            self.close_gc_cycle(keyspace, usize::MAX, now);
         }
         let (view, settings) = (self.membership.view(), self.membership.settings());
         let (slot_map, is_in_my_group) = (view.slot_map(), view.is_in_my_group(node));

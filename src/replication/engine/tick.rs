@@ -156,7 +156,7 @@ impl ReplicationEngine {
         }
         self.carry_out(effects);
         if let Some(budget) = self.garbage.listing_step(facts!(self)) {
-            self.close_gc_epoch(keyspace, budget, now);
+            self.close_gc_cycle(keyspace, budget, now);
         }
         if let Some(effects) = self.garbage.collect(keyspace, facts!(self), now) {
             self.carry_out(effects);

@@ -94,8 +94,8 @@ impl<'a> Facts<'a> {
 
     /// Describes this node's tunnel to `target` through `relay`.
     pub(crate) fn tunnel(self, target: NodeId, relay: NodeId) -> Option<Tunnel> {
-        let (origin, boot_mark) = (self.settings().node, self.identity.boot_id().mark);
-        self.peers.tunnel(TunnelRequest { origin, boot_mark, target }, relay)
+        let (origin, boot_nonce) = (self.settings().node, self.identity.boot_id().nonce);
+        self.peers.tunnel(TunnelRequest { origin, boot_nonce, target }, relay)
     }
 
     /// The batch of a peer up to which this node has all of that peer's current batch log.

@@ -1,4 +1,4 @@
-//! Lists the tombstones of each GC epoch, and drops them once the members have confirmed them.
+//! Lists the tombstones of each GC cycle, and drops them once the members have confirmed them.
 
 use super::Garbage;
 use crate::absence::SideReports;
@@ -8,7 +8,7 @@ use crate::caller::Now;
 use crate::effects::Effects;
 use crate::facts::Facts;
 use crate::peers::{PeerEffect, PeerState};
-use crate::tombstones::ListedGcEpoch;
+use crate::tombstones::ListedGcCycle;
 use crate::wire::{Service, VersionVector};
 use headcount_base::NodeId;
 use headcount_store::Keyspace;
@@ -38,7 +38,7 @@ impl Garbage {
         }
     }
 
-    /// Begins to close the current GC epoch, unless the last one is still being closed.
+    /// Begins to close the current GC cycle, unless the last one is still being closed.
     pub(crate) fn begin_closing(&mut self, keyspace: &Keyspace, facts: Facts, now: Now) -> Effects {
         let mut effects = Effects::default();
         if self.collector.follow_clock(keyspace, now) > facts.settings().clock_slack_ms() {
@@ -50,7 +50,7 @@ impl Garbage {
         effects
     }
 
-    /// The number of keys and members to list in this tick; `None` if no GC epoch is being closed.
+    /// The number of keys and members to list in this tick; `None` if no GC cycle is being closed.
     pub(crate) fn listing_step(&self, facts: Facts) -> Option<usize> {
         let is_due = self.collector.is_closing() && !facts.logs.is_under_back_pressure();
         is_due.then(|| self.step(facts))
@@ -64,7 +64,7 @@ impl Garbage {
         }
     }
 
-    /// Lists up to `budget` tombstones of the GC epoch that is being closed. Returns the list once
+    /// Lists up to `budget` tombstones of the GC cycle that is being closed. Returns the list once
     /// it is complete. The caller then drains the store, and calls [`Garbage::close`].
     pub(crate) fn list_some(
         &mut self,
@@ -72,20 +72,20 @@ impl Garbage {
         budget: usize,
         facts: Facts,
         now: Now,
-    ) -> Option<ListedGcEpoch> {
+    ) -> Option<ListedGcCycle> {
         self.collector.list_some(keyspace, facts.versions().holds(), budget, now)
     }
 
-    /// Whether closing a GC epoch takes a new batch, even an empty one. A report that covers that
-    /// batch shows that its sender was still on this node's side after the GC epoch. An earlier
+    /// Whether closing a GC cycle takes a new batch, even an empty one. A report that covers that
+    /// batch shows that its sender was still on this node's side after the GC cycle. An earlier
     /// report may precede a contact with an absent member, which has brought the garbage here.
-    pub(crate) fn needs_batch_for(&self, listed: &ListedGcEpoch) -> bool {
+    pub(crate) fn needs_batch_for(&self, listed: &ListedGcCycle) -> bool {
         self.absence.side.is_some() && listed.has_keys()
     }
 
-    /// Closes a GC epoch. The drain before has put all its tombstones into the batch log, so the
-    /// upper bound that is kept with the GC epoch covers them.
-    pub(crate) fn close(&mut self, keyspace: &Keyspace, listed: ListedGcEpoch, facts: Facts) {
+    /// Closes a GC cycle. The drain before has put all its tombstones into the batch log, so the
+    /// upper bound that is kept with the GC cycle covers them.
+    pub(crate) fn close(&mut self, keyspace: &Keyspace, listed: ListedGcCycle, facts: Facts) {
         self.collector.close(keyspace, listed, (facts.versions().holds(), facts.versions().may()));
     }
 

@@ -164,7 +164,7 @@ impl Garbage {
         match &pass.phase {
             Phase::Confirming(may) if is_confirmed(may) => pass.phase = Phase::Committing,
             Phase::Collecting(it)
-                if *it < keyspace.gc_epoch() && self.collector.has_collected(*it) =>
+                if *it < keyspace.gc_cycle() && self.collector.has_collected(*it) =>
             {
                 pass.phase = Phase::Scanning;
             }

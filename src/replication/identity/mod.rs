@@ -54,10 +54,10 @@ pub(crate) enum Decision {
 }
 
 impl ReplicaIdentity {
-    /// Creates the identity of a node that starts without data. `mark` is the random part of its
+    /// Creates the identity of a node that starts without data. `nonce` is the random part of its
     /// boot id.
-    pub(crate) fn new(settings: ReplicationSettings, mark: u64) -> ReplicaIdentity {
-        let boot_id = BootId { start: 1, mark };
+    pub(crate) fn new(settings: ReplicationSettings, nonce: u64) -> ReplicaIdentity {
+        let boot_id = BootId { start: 1, nonce };
         ReplicaIdentity {
             boot_id,
             epochs: Epochs::begin(settings.epoch, !settings.is_alone(), boot_id.start),

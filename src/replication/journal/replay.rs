@@ -16,7 +16,7 @@ use crate::wire::batch::{BatchHead, EncodedStates, FRAME_BYTES_MAX};
 use crate::wire::{NamesId, NamesPage, batch, decompress};
 use headcount_base::codec::Malformed;
 use headcount_base::{Name, Replica, UnixMs};
-use headcount_crdt::{Dropped, GcEpoch};
+use headcount_crdt::{Dropped, GcCycle};
 use headcount_store::{KeyRef, Keyspace, LoadPartition, LoadedState, SlotSet};
 use serde::de::DeserializeOwned;
 use std::borrow::Cow;
@@ -269,7 +269,7 @@ impl JournalReplay {
         match change {
             RecordedChange::Stable(key_incarnations) => {
                 let at_ms = key_incarnations.at_ms.max(now_ms);
-                keyspace.collector().mark_stable(&key_incarnations.keys(), GcEpoch(0), at_ms.get());
+                keyspace.collector().mark_stable(&key_incarnations.keys(), GcCycle(0), at_ms.get());
             }
             RecordedChange::Dropped(key_incarnations, tombstones) => {
                 let at_ms = key_incarnations.at_ms.max(now_ms);
@@ -277,7 +277,7 @@ impl JournalReplay {
                 for (db, name, dropped) in &tombstones {
                     keyspace.collector().drop_again(KeyRef::new(*db, name), dropped, now_ms.get());
                 }
-                // The first GC epoch would otherwise list every key that the log has deleted.
+                // The first GC cycle would otherwise list every key that the log has deleted.
                 keyspace.collector().discard_lists();
             }
             RecordedChange::Removed(keys) => {

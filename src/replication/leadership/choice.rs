@@ -293,7 +293,7 @@ fn list_others(facts: Facts) -> Vec<RosterEntry> {
         let name = (*node, facts.view.slot_map().group_of(*node));
         RosterEntry {
             address: peer.address().to_owned(),
-            boot_mark: peer.boot_id().mark,
+            boot_nonce: peer.boot_id().nonce,
             is_near: peer.distance == Distance::Near,
             tunnel: peer.relay().and_then(|relay| facts.tunnel(*node, relay)),
             dials_through_tunnel: peer.dials_through_tunnel(),

@@ -43,7 +43,7 @@ impl Leadership {
         let established =
             tenure.establish(has_fetched, has_disk, facts.versions().may(), lacks_writes);
         let Some(of_voters_ms) = established else { return (false, effects) };
-        if !is_planted!(StampsNotFenced) {
+        if !is_planted!(StampsBelowOldCeiling) {
             let own_ms = self.quorum.earlier_ceiling_ms(stamp_clock_ms(keyspace, now), now.mono_ms);
             keyspace.observe(stamp_above(of_voters_ms.max(own_ms), keyspace, now));
         }

@@ -2,19 +2,19 @@
 //!
 //! A new member takes over the vote of an absent one. Otherwise nodes that were replaced would soon
 //! outnumber the others, and nobody could remove them. As in Raft's joint consensus, the old and
-//! the new voters both decide until a majority of each knows of the change.
+//! the new electors both decide until a majority of each knows of the change.
 
 use super::MembershipView;
-use crate::wire::{Departures, Electorate, Voters};
+use crate::wire::{Departures, Electorate, Electors};
 use headcount_base::{MonoMs, NodeId};
 use std::collections::BTreeMap;
 
 const MINUTE_MS: u64 = 60_000;
 
-impl Voters {
+impl Electors {
     /// Whether this side of a network partition may remove members. Only the majority may or, of
     /// two halves, the one with the lowest node id; otherwise each side would remove the other. The
-    /// condition has to hold both among the voters and among the current members, some of which
+    /// condition has to hold both among the electors and among the current members, some of which
     /// may have joined on this side since.
     fn decide(&self, view: &MembershipView, is_here: &dyn Fn(&NodeId) -> bool) -> bool {
         let members = view.members().map(|entry| entry.node);
@@ -26,19 +26,19 @@ impl Voters {
         };
         // The other side may have agreed on a later view, so every absent member counts.
         let absent = members.iter().filter(|node| !is_here(node));
-        let mut voters: Vec<NodeId> = absent.chain(&self.nodes).copied().collect();
-        voters.sort_unstable();
-        voters.dedup();
-        decides(&voters) && decides(&members)
+        let mut electors: Vec<NodeId> = absent.chain(&self.nodes).copied().collect();
+        electors.sort_unstable();
+        electors.dedup();
+        decides(&electors) && decides(&members)
     }
 }
 
 impl MembershipView {
-    /// Unless some are displaced, the voters are the members that last agreed on the view.
-    fn voters(&self) -> Voters {
+    /// Unless some are displaced, the electors are the members that last agreed on the view.
+    fn electors(&self) -> Electors {
         match &self.departures.electorate {
             Electorate { current, before: None, .. } if current.displaced.is_empty() => {
-                Voters { nodes: self.quorum().to_vec(), displaced: Vec::new() }
+                Electors { nodes: self.quorum().to_vec(), displaced: Vec::new() }
             }
             Electorate { current, .. } => current.clone(),
         }
@@ -47,7 +47,7 @@ impl MembershipView {
     /// Whether the nodes that `is_here` accepts may remove the others.
     pub(super) fn decides(&self, is_here: &dyn Fn(&NodeId) -> bool) -> bool {
         let before = self.departures.electorate.before.iter();
-        before.chain([&self.voters()]).all(|voters| voters.decide(self, is_here))
+        before.chain([&self.electors()]).all(|electors| electors.decide(self, is_here))
     }
 
     /// For how long a new member has had the vote of this one; 0 if none has.
@@ -69,9 +69,9 @@ impl MembershipView {
         }
     }
 
-    /// Begins or completes a change of the voters. `reported` returns the electorate of each other
-    /// member that is connected and knows of electorates.
-    pub(crate) fn review_voters<'r>(
+    /// Begins or completes a change of the electors. `reported` returns the electorate of each
+    /// other member that is connected and knows of electorates.
+    pub(crate) fn review_electorate<'r>(
         &mut self,
         reported: impl Fn(NodeId) -> Option<&'r Electorate>,
     ) {
@@ -87,7 +87,7 @@ impl MembershipView {
             return;
         }
         let (old, is_here) =
-            (self.voters(), |node: &NodeId| *node == me || reported(*node).is_some());
+            (self.electors(), |node: &NodeId| *node == me || reported(*node).is_some());
         let (nodes, displaced): (Vec<NodeId>, Vec<NodeId>) =
             self.members().map(|entry| entry.node).partition(is_here);
         let is_due = match displaced.is_empty() {
@@ -103,7 +103,7 @@ impl MembershipView {
             // Once all members are here, there is no other side whose majority could matter.
             let before = Some(old).filter(|old| old.decide(self, &is_here));
             self.departures.electorate =
-                Electorate { number, current: Voters { nodes, displaced }, before };
+                Electorate { number, current: Electors { nodes, displaced }, before };
         }
     }
 

@@ -293,7 +293,7 @@ mod tests {
     #[test]
     fn a_node_has_the_address_of_its_latest_boot() {
         let boot_id = |start, address: &str| ViewEntry {
-            boot_id: BootId { start, mark: 9 - start },
+            boot_id: BootId { start, nonce: 9 - start },
             ..ViewEntry::member(NodeId::new(1), 5, address)
         };
         let entries =

@@ -105,7 +105,7 @@ impl Membership {
     pub(crate) fn review_electorate(&mut self, peers: &PeerTable, now: Now) {
         self.view.count_displaced_time(now.mono_ms);
         let report_of = |node| peers.get(&node).filter(|it| it.is_up())?.departure_report();
-        self.view.review_voters(|node| Some(&report_of(node)?.departures.electorate));
+        self.view.review_electorate(|node| Some(&report_of(node)?.departures.electorate));
     }
 
     /// Removes absent members that other nodes have replaced, at their address or in the

@@ -178,10 +178,10 @@ impl PeerTable {
         self.iter().filter_map(|(node, peer)| Some((*node, peer.outgoing_id()?)))
     }
 
-    /// The peers that have a connection to this node, each with the random mark of its boot.
+    /// The peers that have a connection to this node, each with the nonce of its boot.
     pub(crate) fn met(&self) -> Vec<(NodeId, u64)> {
         let connected = self.iter().filter(|(_, peer)| peer.incoming_id().is_some());
-        connected.map(|(node, peer)| (*node, peer.boot_id().mark)).collect()
+        connected.map(|(node, peer)| (*node, peer.boot_id().nonce)).collect()
     }
 
     /// Whether this node has a connection to the peer that no dial should replace.
@@ -360,8 +360,8 @@ mod tests {
     #[test]
     fn the_common_version_is_the_lowest_that_a_peer_has_announced() {
         let mut peers = PeerTable::default();
-        let boot = |peers: &mut PeerTable, node, mark| {
-            let mut identity = ReplicaIdentity::new(ReplicationSettings::for_tests(node), mark);
+        let boot = |peers: &mut PeerTable, node, nonce| {
+            let mut identity = ReplicaIdentity::new(ReplicationSettings::for_tests(node), nonce);
             let greeting =
                 identity.greeting(ClientAddress::default(), Vec::new(), Lineage::default());
             peers.greeted(&greeting, Now::new(UnixMs::new(1), MonoMs::new(1)));

@@ -107,11 +107,11 @@ pub(crate) struct ArrivedReport {
     pub(crate) ahead: VersionVector,
 }
 
-/// Returns a digest of boots, each given by its node id and its random mark. The digests of
+/// Returns a digest of boots, each given by its node id and its nonce. The digests of
 /// disjoint sets add up to that of their union.
 pub(crate) fn boots_digest(boots: impl IntoIterator<Item = (NodeId, u64)>) -> u64 {
-    let digest = |(node, mark): (NodeId, u64)| {
-        xxh3_64(&(u128::from(node.get()) << 64 | u128::from(mark)).to_le_bytes())
+    let digest = |(node, nonce): (NodeId, u64)| {
+        xxh3_64(&(u128::from(node.get()) << 64 | u128::from(nonce)).to_le_bytes())
     };
     boots.into_iter().map(digest).fold(0, u64::wrapping_add)
 }

@@ -118,8 +118,8 @@ impl PeerTable {
     /// Whether both ends of a tunnel are other members, and its origin is the boot that this node
     /// has met.
     pub fn may_carry(&self, request: TunnelRequest) -> bool {
-        let TunnelRequest { origin, boot_mark, target } = request;
-        let is_met = |it: &PeerState| it.replica().is_some() && it.boot_id().mark == boot_mark;
+        let TunnelRequest { origin, boot_nonce, target } = request;
+        let is_met = |it: &PeerState| it.replica().is_some() && it.boot_id().nonce == boot_nonce;
         origin != target && self.get(&target).is_some() && self.get(&origin).is_some_and(is_met)
     }
 }

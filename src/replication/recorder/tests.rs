@@ -306,7 +306,7 @@ fn neither_of_two_nodes_records_while_their_clocks_differ() {
     let mut node = Recorder { ahead_ms: 50_000, ..Recorder::new(1) };
     assert_eq!(node.run_from(1), None);
     // Once its clock is right again, the node records only if the other one does not.
-    node.keyspace.collector().end_gc_epoch(std::mem::take(&mut node.ahead_ms));
+    node.keyspace.collector().end_gc_cycle(std::mem::take(&mut node.ahead_ms));
     assert_eq!(node.run_from(1_000), None);
     assert!(node.run_from(5_000).is_some());
 }

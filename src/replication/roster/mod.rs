@@ -30,10 +30,10 @@ pub struct Roster {
 pub struct RosterEntry {
     pub node: NodeId,
     pub group: String,
-    /// The address of the member's `cluster-port`, and the random mark of its boot. This node's
+    /// The address of the member's `cluster-port`, and the nonce of its boot. This node's
     /// own entry has neither.
     pub address: String,
-    pub boot_mark: u64,
+    pub boot_nonce: u64,
     /// Whether the member is in this node's region.
     pub(crate) is_near: bool,
     /// The tunnel through which this node reaches the member, if it needs one.
@@ -77,7 +77,7 @@ impl RosterEntry {
             node,
             group: group.to_owned(),
             address: String::new(),
-            boot_mark: 0,
+            boot_nonce: 0,
             is_near: false,
             tunnel: None,
             dials_through_tunnel: false,

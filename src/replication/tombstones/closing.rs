@@ -1,12 +1,12 @@
-//! Closes a GC epoch in steps, because millions of keys may have expired or been deleted in it.
+//! Closes a GC cycle in steps, because millions of keys may have expired or been deleted in it.
 
-use super::gc_epoch::SharedTombstones;
+use super::gc_cycle::SharedTombstones;
 use crate::caller::Now;
 use crate::wire::VersionVector;
-use headcount_store::{CHUNK_KEYS, EndedGcEpoch, Keyspace};
+use headcount_store::{CHUNK_KEYS, EndedGcCycle, Keyspace};
 use std::sync::Arc;
 
-/// How far the closing of the current GC epoch has come.
+/// How far the closing of the current GC cycle has come.
 #[derive(Debug, Default)]
 pub(super) enum Closing {
     #[default]
@@ -15,33 +15,33 @@ pub(super) enum Closing {
     Discarded,
     /// The store notes all keys whose tombstones no list names.
     Relisting,
-    /// Peers wait until everything that has expired is causally stable here, so the GC epoch has to
+    /// Peers wait until everything that has expired is causally stable here, so the GC cycle has to
     /// list all of it.
     Sweeping,
-    Listing(Box<ListedGcEpoch>),
+    Listing(Box<ListedGcCycle>),
 }
 
-/// A GC epoch that has ended, with the keys that are listed so far.
+/// A GC cycle that has ended, with the keys that are listed so far.
 #[derive(Debug)]
-pub(crate) struct ListedGcEpoch {
-    pub(super) ended: EndedGcEpoch,
+pub(crate) struct ListedGcCycle {
+    pub(super) ended: EndedGcCycle,
     pub(super) at: Now,
     /// Whether it lists all that had expired. During CLIENT PAUSE it cannot.
     pub(super) is_swept: bool,
-    /// What this node held when the epoch ended, if it may have merged more since.
+    /// What this node held when the cycle ended, if it may have merged more since.
     pub(super) holds: Option<VersionVector>,
     pub(super) keys: Vec<SharedTombstones>,
 }
 
 impl Closing {
-    /// Handles about `budget` keys. Returns the GC epoch once all of them are listed.
+    /// Handles about `budget` keys. Returns the GC cycle once all of them are listed.
     pub(super) fn step(
         &mut self,
         keyspace: &Keyspace,
         holds: &VersionVector,
         budget: usize,
         now: Now,
-    ) -> Option<ListedGcEpoch> {
+    ) -> Option<ListedGcCycle> {
         if matches!(self, Closing::Discarded) {
             keyspace.collector().discard_lists();
             *self = Closing::Relisting;
@@ -58,8 +58,8 @@ impl Closing {
                     return None;
                 }
                 let (ended, is_swept) =
-                    (keyspace.collector().end_gc_epoch(now.wall_ms.get()), swept.is_some());
-                ListedGcEpoch { ended, at: now, is_swept, holds: None, keys: Vec::new() }
+                    (keyspace.collector().end_gc_cycle(now.wall_ms.get()), swept.is_some());
+                ListedGcCycle { ended, at: now, is_swept, holds: None, keys: Vec::new() }
             }
             other => {
                 *self = other;
@@ -75,7 +75,7 @@ impl Closing {
     }
 }
 
-impl ListedGcEpoch {
+impl ListedGcCycle {
     pub(crate) fn has_keys(&self) -> bool {
         !self.keys.is_empty()
     }

@@ -2,7 +2,7 @@
 //! payload.
 //!
 //! A payload carries the version vector that its node held when the key was read. If that vector
-//! covers the upper bound of a collected GC epoch, the payload reflects all of its deletions and
+//! covers the upper bound of a collected GC cycle, the payload reflects all of its deletions and
 //! cannot bring back what they deleted. The payload also carries an upper bound of its own
 //! state, which the merging node adds to its own. docs/design/backup.md has the whole argument.
 
@@ -12,16 +12,16 @@ use crate::caller::Now;
 use crate::wire::vector::{covers, join};
 use crate::wire::{Payload, PayloadOrigin, VersionVector, ViewEntry};
 use headcount_base::{MonoMs, NodeId, Replica};
-use headcount_crdt::GcEpoch;
+use headcount_crdt::GcCycle;
 use headcount_store::{BackupState, KeyRef, Keys, MERGING_MS, NotMerged};
 use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use thiserror::Error;
 
-/// Maximum number of GC epochs that are remembered. A payload for a shard whose last collected GC
-/// epoch is older has to meet the condition of the first one that is remembered.
-const GC_EPOCHS_MAX: usize = 256;
+/// Maximum number of GC cycles that are remembered. A payload for a shard whose last collected GC
+/// cycle is older has to meet the condition of the first one that is remembered.
+const GC_CYCLES_MAX: usize = 256;
 /// Why a payload may not be merged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum NotAdmitted {
@@ -51,11 +51,11 @@ struct Inner {
     /// Upper bound of what other members had collected without this node's consent or before they
     /// gave it slots, and of what this node had collected before it started.
     floor: VersionVector,
-    /// The join of `floor` and `gc_epochs`, which each version report has.
+    /// The join of `floor` and `gc_cycles`, which each version report has.
     all: VersionVector,
-    /// For each GC epoch that was collected here, an upper bound of that epoch and all earlier
+    /// For each GC cycle that was collected here, an upper bound of that cycle and all earlier
     /// ones.
-    gc_epochs: VecDeque<(GcEpoch, VersionVector)>,
+    gc_cycles: VecDeque<(GcCycle, VersionVector)>,
     /// Monotonic time at which a payload was last merged.
     merged_ms: Option<MonoMs>,
     /// Whether a payload from before the group lost its data was merged.
@@ -133,7 +133,7 @@ impl GcRecord {
         inner.has_restored = true;
     }
 
-    /// Decides whether a payload may be merged into a shard in which GC epochs up to `upto` were
+    /// Decides whether a payload may be merged into a shard in which GC cycles up to `upto` were
     /// collected. The caller holds the shard's lock until it has merged the payload.
     ///
     /// # Errors
@@ -141,18 +141,18 @@ impl GcRecord {
     pub fn admit(
         &self,
         origin: &PayloadOrigin,
-        upto: GcEpoch,
+        upto: GcCycle,
         now: Now,
     ) -> Result<(), NotAdmitted> {
         let mut inner = self.0.lock();
         if !inner.is_known {
             return Err(NotAdmitted::Unknown);
         }
-        let later = inner.gc_epochs.iter().find(|(gc_epoch, _)| *gc_epoch >= upto);
-        let is_collected = upto > GcEpoch::default();
+        let later = inner.gc_cycles.iter().find(|(gc_cycle, _)| *gc_cycle >= upto);
+        let is_collected = upto > GcCycle::default();
         let needed = later.filter(|_| is_collected).map(|(_, may)| may);
         let holds = |need: &VersionVector| covers(&origin.holds, need);
-        // Keys may have been deleted without tombstones in a GC epoch that is not closed yet.
+        // Keys may have been deleted without tombstones in a GC cycle that is not closed yet.
         let is_open = is_collected && needed.is_none();
         if is_open || !holds(&inner.floor) || !needed.is_none_or(holds) {
             return Err(NotAdmitted::Stale);
@@ -180,18 +180,18 @@ impl GcRecord {
         merged_ms.is_some_and(|merged_ms| now.mono_ms < merged_ms.saturating_add(MERGING_MS))
     }
 
-    /// Records that a GC epoch with the upper bound `may` is about to be collected.
-    pub(crate) fn note(&self, gc_epoch: GcEpoch, may: &VersionVector) {
+    /// Records that a GC cycle with the upper bound `may` is about to be collected.
+    pub(crate) fn note(&self, gc_cycle: GcCycle, may: &VersionVector) {
         let mut inner = self.0.lock();
-        let mut upto = inner.gc_epochs.back().map(|(_, may)| may.clone()).unwrap_or_default();
+        let mut upto = inner.gc_cycles.back().map(|(_, may)| may.clone()).unwrap_or_default();
         join(&mut upto, may);
         join(&mut inner.all, may);
-        if inner.gc_epochs.back().is_some_and(|(last, _)| *last == gc_epoch) {
-            inner.gc_epochs.pop_back();
+        if inner.gc_cycles.back().is_some_and(|(last, _)| *last == gc_cycle) {
+            inner.gc_cycles.pop_back();
         }
-        inner.gc_epochs.push_back((gc_epoch, upto));
-        if inner.gc_epochs.len() > GC_EPOCHS_MAX {
-            inner.gc_epochs.pop_front();
+        inner.gc_cycles.push_back((gc_cycle, upto));
+        if inner.gc_cycles.len() > GC_CYCLES_MAX {
+            inner.gc_cycles.pop_front();
         }
     }
 
@@ -203,9 +203,9 @@ impl GcRecord {
 
     /// Moves the entries of all but the `active` replicas to histories, which `holds` may share.
     pub(crate) fn settle(&self, active: &[Replica], holds: &VersionVector) {
-        let Inner { floor, all, gc_epochs, backups, .. } = &mut *self.0.lock();
+        let Inner { floor, all, gc_cycles, backups, .. } = &mut *self.0.lock();
         backups.holds.clone_from(holds);
-        for vector in [floor, all].into_iter().chain(gc_epochs.back_mut().map(|(_, may)| may)) {
+        for vector in [floor, all].into_iter().chain(gc_cycles.back_mut().map(|(_, may)| may)) {
             vector.settle(active);
             vector.share_history_of(holds);
         }
@@ -243,7 +243,7 @@ impl GcRecord {
         let all = self.all();
         let mut inner = self.0.lock();
         (inner.floor, inner.is_known) = (all, false);
-        inner.gc_epochs.clear();
+        inner.gc_cycles.clear();
     }
 }
 
@@ -267,11 +267,11 @@ mod tests {
     #[test]
     fn a_payload_has_to_hold_what_was_collected_of_its_shard() {
         let collected = GcRecord::default();
-        let admits = |held, gc_epoch| collected.admit(&holding(held), GcEpoch(gc_epoch), at(0));
+        let admits = |held, gc_cycle| collected.admit(&holding(held), GcCycle(gc_cycle), at(0));
         assert_eq!(admits(9, 0), Err(NotAdmitted::Unknown));
         collected.0.lock().is_known = true;
-        collected.note(GcEpoch(2), &upto(5));
-        collected.note(GcEpoch(4), &upto(7));
+        collected.note(GcCycle(2), &upto(5));
+        collected.note(GcCycle(4), &upto(7));
         assert_eq!(admits(0, 0), Ok(()), "nothing was collected of that shard");
         assert_eq!((admits(4, 2), admits(5, 2)), (Err(NotAdmitted::Stale), Ok(())));
         assert_eq!((admits(6, 3), admits(7, 3)), (Err(NotAdmitted::Stale), Ok(())));
@@ -285,14 +285,14 @@ mod tests {
     }
 
     #[test]
-    fn a_discarded_gc_epoch_demands_what_the_next_one_does() {
+    fn a_discarded_gc_cycle_demands_what_the_next_one_does() {
         let collected = GcRecord::default();
         collected.0.lock().is_known = true;
-        let count = GC_EPOCHS_MAX as u32 + 10;
-        (1..=count).for_each(|n| collected.note(GcEpoch(n), &upto(n.into())));
-        let admits = |held, gc_epoch| collected.admit(&holding(held), GcEpoch(gc_epoch), at(0));
+        let count = GC_CYCLES_MAX as u32 + 10;
+        (1..=count).for_each(|n| collected.note(GcCycle(n), &upto(n.into())));
+        let admits = |held, gc_cycle| collected.admit(&holding(held), GcCycle(gc_cycle), at(0));
         assert_eq!((admits(10, 1), admits(11, 1)), (Err(NotAdmitted::Stale), Ok(())));
-        assert_eq!(collected.0.lock().gc_epochs.len(), GC_EPOCHS_MAX);
+        assert_eq!(collected.0.lock().gc_cycles.len(), GC_CYCLES_MAX);
     }
 
     #[test]
@@ -300,7 +300,7 @@ mod tests {
         let collected = GcRecord::default();
         collected.0.lock().is_known = true;
         assert!(!collected.is_merging(at(0)));
-        collected.admit(&holding(0), GcEpoch(0), at(500)).expect("nothing was ever collected");
+        collected.admit(&holding(0), GcCycle(0), at(500)).expect("nothing was ever collected");
         assert!(collected.is_merging(at(500 + MERGING_MS - 1)));
         assert!(!collected.is_merging(at(500 + MERGING_MS)));
     }

@@ -1,7 +1,7 @@
 //! Garbage collection of tombstones by causal stability (see docs/design/replication.md).
 //!
 //! The store records which keys have tombstones. Once a second the recorded keys are closed as a
-//! *GC epoch*, together with the upper bound `may` of this node's state. When every member has
+//! *GC cycle*, together with the upper bound `may` of this node's state. When every member has
 //! confirmed that vector under the same membership view, the tombstones are dropped. Each member
 //! confirms on its own connection, after everything that it had sent before, so nothing in flight
 //! can still bring back what was deleted.
@@ -13,15 +13,15 @@
 //! from then on, an incarnation with that id and another deadline is known to be new. The
 //! incarnation is dropped when it is causally stable on all members.
 
-use super::closing::{Closing, ListedGcEpoch};
+use super::closing::{Closing, ListedGcCycle};
 use super::collected::GcRecord;
-use super::gc_epoch::{ClosedGcEpoch, GarbageMarks, GcPhase, Pass, SharedTombstones};
+use super::gc_cycle::{ClosedGcCycle, GarbageMarks, GcPhase, Pass, SharedTombstones};
 use crate::caller::Now;
 use crate::wire::VersionVector;
 use crate::wire::message::VersionReport;
 use crate::wire::vector::{covers, join};
 use headcount_base::{MonoMs, Name, UnixMs};
-use headcount_crdt::{Dropped, GcEpoch};
+use headcount_crdt::{Dropped, GcCycle};
 use headcount_store::{ExpiredKey, Keyspace, OldNames};
 use std::borrow::Cow;
 use std::collections::VecDeque;
@@ -32,8 +32,8 @@ use std::sync::Arc;
 const STEPS_PER_URGENCY: usize = 64;
 const URGENCY_MAX: usize = 4;
 
-/// Maximum number of GC epochs that wait for confirmation; beyond it, neighbours are joined. While
-/// a member is away the same keys may be deleted in every GC epoch, so separate ones would grow
+/// Maximum number of GC cycles that wait for confirmation; beyond it, neighbours are joined. While
+/// a member is away the same keys may be deleted in every GC cycle, so separate ones would grow
 /// without bound.
 const WAITING_MAX: usize = 32;
 
@@ -74,28 +74,28 @@ pub(crate) enum CollectorStep {
     Dropped(Vec<ExpiredKey>),
 }
 
-/// The garbage collector, with the GC epochs that are not fully collected yet, oldest first.
+/// The garbage collector, with the GC cycles that are not fully collected yet, oldest first.
 #[derive(Debug, Default)]
 pub(crate) struct Collector {
-    gc_epochs: VecDeque<ClosedGcEpoch>,
+    gc_cycles: VecDeque<ClosedGcCycle>,
     /// What was collected, for DUMP and RESTORE.
     record: Arc<GcRecord>,
     /// Every incarnation that this vector covers, and that had expired by the wall clock time
     /// `swept_ms`, is causally stable here. Both are announced to peers.
     stable: VersionVector,
     swept_ms: UnixMs,
-    /// The GC epoch at whose end `stable` was taken.
-    stable_upto: GcEpoch,
+    /// The GC cycle at whose end `stable` was taken.
+    stable_upto: GcCycle,
     /// Whether dropping is suspended, because a snapshot is being taken.
     holds_drops: bool,
-    /// The Unix time at which the last GC epoch was closed.
+    /// The Unix time at which the last GC cycle was closed.
     closed_ms: UnixMs,
     closing: Closing,
     /// While a fence is active, the names whose garbage stays. No list names that garbage.
     old: Option<Arc<OldNames>>,
-    /// Whether the next GC epoch lists all garbage again, because a fence has ended.
+    /// Whether the next GC cycle lists all garbage again, because a fence has ended.
     is_relisting: bool,
-    /// The marks of the garbage that no closed GC epoch lists.
+    /// The marks of the garbage that no closed GC cycle lists.
     unlisted: GarbageMarks,
     /// Whether the last step has left confirmed garbage.
     is_collecting: bool,
@@ -121,15 +121,15 @@ impl Collector {
         *self = Collector { record: self.record.clone(), ..Collector::default() };
     }
 
-    /// Whether any GC epoch waits to be collected.
+    /// Whether any GC cycle waits to be collected.
     pub(crate) fn has_garbage(&self) -> bool {
-        !self.gc_epochs.is_empty() || self.is_closing()
+        !self.gc_cycles.is_empty() || self.is_closing()
     }
 
-    /// Whether the tombstones up to a GC epoch that has ended are collected.
-    pub(crate) fn has_collected(&self, upto: GcEpoch) -> bool {
-        let is_left = |it: &ClosedGcEpoch| it.gc_epoch <= upto && it.phase == GcPhase::Noted;
-        !self.is_closing() && !self.gc_epochs.iter().any(is_left)
+    /// Whether the tombstones up to a GC cycle that has ended are collected.
+    pub(crate) fn has_collected(&self, upto: GcCycle) -> bool {
+        let is_left = |it: &ClosedGcCycle| it.gc_cycle <= upto && it.phase == GcPhase::Noted;
+        !self.is_closing() && !self.gc_cycles.iter().any(is_left)
     }
 
     pub(crate) fn is_closing(&self) -> bool {
@@ -158,12 +158,12 @@ impl Collector {
 
     /// Since when the oldest garbage has waited (monotonic ms).
     pub(crate) fn since_ms(&self) -> Option<MonoMs> {
-        self.unlisted.since_ms.or_else(|| self.gc_epochs.front()?.marks.since_ms)
+        self.unlisted.since_ms.or_else(|| self.gc_cycles.front()?.marks.since_ms)
     }
 
-    /// When the oldest unconfirmed GC epoch was closed (monotonic ms), and its upper bound.
+    /// When the oldest unconfirmed GC cycle was closed (monotonic ms), and its upper bound.
     pub(crate) fn oldest_unconfirmed(&self) -> Option<(MonoMs, &VersionVector)> {
-        let oldest = self.gc_epochs.iter().find(|it| it.phase == GcPhase::Noted)?;
+        let oldest = self.gc_cycles.iter().find(|it| it.phase == GcPhase::Noted)?;
         Some((oldest.closed.mono_ms, &oldest.may))
     }
 
@@ -171,30 +171,30 @@ impl Collector {
     /// `may` covers a batch that has followed all that this node fetched for the fence.
     pub(crate) fn begin_fence(&mut self, old: Arc<OldNames>, may: &VersionVector, now: Now) {
         // A deletion in a batch log that has ended must count as collected, too (R8).
-        self.gc_epochs.iter_mut().for_each(|closed| join(&mut closed.may, may));
+        self.gc_cycles.iter_mut().for_each(|closed| join(&mut closed.may, may));
         self.unlisted.since_ms.get_or_insert(now.mono_ms);
-        self.gc_epochs.iter().for_each(|closed| self.unlisted.join(closed.marks));
+        self.gc_cycles.iter().for_each(|closed| self.unlisted.join(closed.marks));
         self.old = Some(old);
         self.withdraw_stable();
     }
 
     /// Makes all garbage that is left wait for all members again.
     pub(crate) fn end_fence(&mut self) {
-        self.gc_epochs.clear();
+        self.gc_cycles.clear();
         (self.old, self.closing, self.is_collecting) = (None, Closing::Discarded, false);
         self.is_relisting = true;
         self.withdraw_stable();
     }
 
-    /// Begins to watch the GC epochs that wait now.
+    /// Begins to watch the GC cycles that wait now.
     pub(crate) fn watch_garbage(&mut self) {
-        self.gc_epochs.iter_mut().for_each(|closed| closed.marks.is_watched = true);
+        self.gc_cycles.iter_mut().for_each(|closed| closed.marks.is_watched = true);
         self.unlisted.is_watched |= self.is_closing();
     }
 
-    /// Whether a GC epoch that waited at [`Collector::watch_garbage`] is not fully collected yet.
+    /// Whether a GC cycle that waited at [`Collector::watch_garbage`] is not fully collected yet.
     pub(crate) fn has_watched_garbage(&self) -> bool {
-        self.unlisted.is_watched || self.gc_epochs.iter().any(|closed| closed.marks.is_watched)
+        self.unlisted.is_watched || self.gc_cycles.iter().any(|closed| closed.marks.is_watched)
     }
 
     /// Suspends or resumes the dropping of tombstones.
@@ -207,14 +207,14 @@ impl Collector {
         self.closed_ms.saturating_sub(COMMAND_MS)
     }
 
-    /// Brings back what has expired too early, if the clock was set back since the last GC epoch.
+    /// Brings back what has expired too early, if the clock was set back since the last GC cycle.
     /// Returns by how many milliseconds at least it was.
     pub(crate) fn follow_clock(&mut self, keyspace: &Keyspace, now: Now) -> u64 {
-        self.gc_epochs.iter_mut().for_each(|closed| closed.follow_clock(keyspace, now));
+        self.gc_cycles.iter_mut().for_each(|closed| closed.follow_clock(keyspace, now));
         self.closed_ms.since(now.wall_ms)
     }
 
-    /// Begins to close the current GC epoch, unless the last one is still being closed.
+    /// Begins to close the current GC cycle, unless the last one is still being closed.
     pub(crate) fn begin_closing(&mut self) {
         if !self.is_closing() {
             self.closing = Closing::Relisting;
@@ -222,59 +222,59 @@ impl Collector {
         }
     }
 
-    /// Lists about `budget` more keys of the GC epoch that is being closed. Once it returns that
-    /// epoch, the caller has to drain the store, and call [`Collector::close`].
+    /// Lists about `budget` more keys of the GC cycle that is being closed. Once it returns that
+    /// cycle, the caller has to drain the store, and call [`Collector::close`].
     pub(crate) fn list_some(
         &mut self,
         keyspace: &Keyspace,
         holds: &VersionVector,
         budget: usize,
         now: Now,
-    ) -> Option<ListedGcEpoch> {
+    ) -> Option<ListedGcCycle> {
         self.busy_steps += 1;
         self.closing.step(keyspace, holds, budget, now)
     }
 
-    /// Adds a closed GC epoch. The upper bound `may` covers all of its tombstones. Unless it lists
+    /// Adds a closed GC cycle. The upper bound `may` covers all of its tombstones. Unless it lists
     /// all that has expired, it is not announced as causally stable, because a peer could drop an
     /// expired incarnation that is still in use here.
     pub(crate) fn close(
         &mut self,
         keyspace: &Keyspace,
-        listed: ListedGcEpoch,
+        listed: ListedGcCycle,
         (holds, may): (&VersionVector, &VersionVector),
     ) {
         let marks = self.old.is_none().then(|| std::mem::take(&mut self.unlisted));
-        let mut closed = ClosedGcEpoch::new(listed, (holds, may), marks.unwrap_or_default());
+        let mut closed = ClosedGcCycle::new(listed, (holds, may), marks.unwrap_or_default());
         closed.has_held = std::mem::take(&mut self.is_relisting);
-        if keyspace.take_deleted_in(closed.gc_epoch) {
-            self.record.note(closed.gc_epoch, may);
+        if keyspace.take_deleted_in(closed.gc_cycle) {
+            self.record.note(closed.gc_cycle, may);
         }
         self.closed_ms = closed.closed.wall_ms;
         if closed.is_done() {
-            // No earlier GC epoch is waiting to become causally stable, so everything that has
+            // No earlier GC cycle is waiting to become causally stable, so everything that has
             // expired is.
-            if closed.is_swept && self.gc_epochs.iter().all(|it| it.phase == GcPhase::Stable) {
-                self.announce(closed.gc_epoch, closed.holds, self.closed_ms);
+            if closed.is_swept && self.gc_cycles.iter().all(|it| it.phase == GcPhase::Stable) {
+                self.announce(closed.gc_cycle, closed.holds, self.closed_ms);
             }
             return;
         }
-        self.gc_epochs.push_back(closed);
-        while self.gc_epochs.iter().filter(|closed| closed.phase == GcPhase::Noted).count()
+        self.gc_cycles.push_back(closed);
+        while self.gc_cycles.iter().filter(|closed| closed.phase == GcPhase::Noted).count()
             > WAITING_MAX
         {
             self.join_smallest();
         }
     }
 
-    /// Joins two neighbouring GC epochs that wait for confirmation: the pair with the fewest keys.
+    /// Joins two neighbouring GC cycles that wait for confirmation: the pair with the fewest keys.
     fn join_smallest(&mut self) {
-        let noted = self.gc_epochs.iter().position(|closed| closed.phase == GcPhase::Noted);
-        let pairs = noted.unwrap_or(0)..self.gc_epochs.len().saturating_sub(1);
-        let keys = |at: usize| self.gc_epochs.get(at).map_or(0, ClosedGcEpoch::len);
+        let noted = self.gc_cycles.iter().position(|closed| closed.phase == GcPhase::Noted);
+        let pairs = noted.unwrap_or(0)..self.gc_cycles.len().saturating_sub(1);
+        let keys = |at: usize| self.gc_cycles.get(at).map_or(0, ClosedGcCycle::len);
         let Some(at) = pairs.min_by_key(|at| keys(*at) + keys(at + 1)) else { return };
-        let Some(older) = self.gc_epochs.remove(at) else { return };
-        let Some(newer) = self.gc_epochs.get_mut(at) else { return };
+        let Some(older) = self.gc_cycles.remove(at) else { return };
+        let Some(newer) = self.gc_cycles.get_mut(at) else { return };
         newer.absorb(&older);
     }
 
@@ -297,7 +297,7 @@ impl Collector {
         }
         let mut pass =
             Pass { keyspace, members, old: self.old.as_deref(), now, budget, steps: Vec::new() };
-        for closed in &mut self.gc_epochs {
+        for closed in &mut self.gc_cycles {
             if closed.phase == GcPhase::Noted && !self.holds_drops && pass.budget > 0 {
                 closed.collect(&mut pass, &self.record);
             }
@@ -313,23 +313,23 @@ impl Collector {
         }
         let Pass { budget, steps, .. } = pass;
         (self.is_collecting, self.busy_steps) = (budget == 0, self.busy_steps + 1);
-        // An announcement covers all earlier GC epochs too, so it ends before the first one that is
+        // An announcement covers all earlier GC cycles too, so it ends before the first one that is
         // not causally stable.
         let is_stable =
-            |closed: &&ClosedGcEpoch| closed.phase == GcPhase::Stable || closed.is_done();
-        let stable = self.gc_epochs.iter().take_while(is_stable);
-        // A later GC epoch without tombstones may have been announced already, and must stay
+            |closed: &&ClosedGcCycle| closed.phase == GcPhase::Stable || closed.is_done();
+        let stable = self.gc_cycles.iter().take_while(is_stable);
+        // A later GC cycle without tombstones may have been announced already, and must stay
         // announced. Otherwise two nodes could wait for each other, each having seen a batch that
         // the other's announcement does not cover.
-        let latest = stable.filter(|it| it.is_swept && it.gc_epoch > self.stable_upto).last();
-        if let Some(ClosedGcEpoch { gc_epoch, holds, closed, .. }) = latest {
-            self.announce(*gc_epoch, holds.clone(), closed.wall_ms);
+        let latest = stable.filter(|it| it.is_swept && it.gc_cycle > self.stable_upto).last();
+        if let Some(ClosedGcCycle { gc_cycle, holds, closed, .. }) = latest {
+            self.announce(*gc_cycle, holds.clone(), closed.wall_ms);
         }
-        self.gc_epochs.retain(|closed| !closed.is_done());
+        self.gc_cycles.retain(|closed| !closed.is_done());
         steps
     }
 
-    fn announce(&mut self, upto: GcEpoch, stable: VersionVector, swept_ms: UnixMs) {
+    fn announce(&mut self, upto: GcCycle, stable: VersionVector, swept_ms: UnixMs) {
         (self.stable_upto, self.stable, self.swept_ms) = (upto, stable, swept_ms);
     }
 
@@ -351,14 +351,14 @@ impl Collector {
         &'a self,
         holds: &'a VersionVector,
     ) -> impl Iterator<Item = &'a SharedTombstones> {
-        let lacking = self.gc_epochs.iter().filter(|it| !covers(holds, &it.may));
-        lacking.flat_map(ClosedGcEpoch::chunks)
+        let lacking = self.gc_cycles.iter().filter(|it| !covers(holds, &it.may));
+        lacking.flat_map(ClosedGcCycle::chunks)
     }
 }
 
 #[cfg(test)]
 impl Collector {
-    /// Closes the current GC epoch of a drained store in one step.
+    /// Closes the current GC cycle of a drained store in one step.
     pub(crate) fn close_at_once(
         &mut self,
         keyspace: &Keyspace,
@@ -411,9 +411,9 @@ mod tests {
             b"",
             headcount_store::Deadline::At(2),
         );
-        for gc_epoch in 1..=3 {
-            let now = Now::new(UnixMs::new(gc_epoch * 1_000), MonoMs::new(gc_epoch * 1_000));
-            let may = VersionVector::from([(me, gc_epoch)]);
+        for gc_cycle in 1..=3 {
+            let now = Now::new(UnixMs::new(gc_cycle * 1_000), MonoMs::new(gc_cycle * 1_000));
+            let may = VersionVector::from([(me, gc_cycle)]);
             collector.close_at_once(&keyspace, (&may, &may), now);
             let _ = collector.advance(
                 &keyspace,
@@ -422,12 +422,12 @@ mod tests {
                 usize::MAX,
                 now,
             );
-            assert_eq!(collector.gc_epochs.len(), 1, "it waits until it is stable on the others");
+            assert_eq!(collector.gc_cycles.len(), 1, "it waits until it is stable on the others");
             assert_eq!(collector.stable(), (&may, now.wall_ms));
         }
     }
 
-    /// No member ever confirms. Each GC epoch has a tombstone of a recurring key and of a new key.
+    /// No member ever confirms. Each GC cycle has a tombstone of a recurring key and of a new key.
     #[test]
     fn what_waits_is_bounded_by_the_keys_that_have_died() {
         let me = Replica { node: 1, epoch: 1 };
@@ -452,11 +452,11 @@ mod tests {
                 now,
             );
         }
-        assert!(collector.gc_epochs.len() <= WAITING_MAX);
-        let keys = collector.gc_epochs.iter().map(ClosedGcEpoch::len).sum::<usize>();
+        assert!(collector.gc_cycles.len() <= WAITING_MAX);
+        let keys = collector.gc_cycles.iter().map(ClosedGcCycle::len).sum::<usize>();
         assert!((1_001..=1_000 + WAITING_MAX).contains(&keys), "{keys}");
-        assert_eq!(collector.gc_epochs.back().and_then(|it| it.may.get(&me)), Some(&1_000));
-        let upto: Vec<_> = collector.gc_epochs.iter().map(|closed| closed.may.get(&me)).collect();
+        assert_eq!(collector.gc_cycles.back().and_then(|it| it.may.get(&me)), Some(&1_000));
+        let upto: Vec<_> = collector.gc_cycles.iter().map(|closed| closed.may.get(&me)).collect();
         assert!(upto.is_sorted(), "{upto:?}");
         let none = VersionVector::new();
         assert_eq!(collector.unconfirmed_by(&none).map(|keys| keys.len()).sum::<usize>(), keys);

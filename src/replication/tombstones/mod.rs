@@ -4,13 +4,13 @@
 mod closing;
 mod collected;
 mod collector;
-mod gc_epoch;
+mod gc_cycle;
 mod merged_backups;
 mod survivors;
 
-pub(crate) use closing::ListedGcEpoch;
+pub(crate) use closing::ListedGcCycle;
 pub use collected::{GcRecord, NotAdmitted};
 pub(crate) use collector::{Collector, CollectorStep, Confirmations};
-pub(crate) use gc_epoch::SharedTombstones;
+pub(crate) use gc_cycle::SharedTombstones;
 pub use survivors::Loss;
 pub(crate) use survivors::{LiveNode, Survivors};

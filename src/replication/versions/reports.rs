@@ -52,12 +52,12 @@ impl<'a> VersionReports<'a> {
         }
         // Every tick asks this, so lists are compared only if their digests differ. They may
         // differ in nodes that are not members.
-        let boot_of = |node| Some((node, self.boot_mark_of(node)?));
+        let boot_of = |node| Some((node, self.boot_nonce_of(node)?));
         let all = boots_digest(self.view.members().filter_map(|entry| boot_of(entry.node)));
         self.others().zip(self.members()).all(|(node, arrived)| {
             let expected = all.wrapping_sub(boots_digest(boot_of(node)));
             arrived.is_some_and(|arrived| arrived.met_digest == expected)
-                || self.has_met(node, |other| self.boot_mark_of(other))
+                || self.has_met(node, |other| self.boot_nonce_of(other))
         })
     }
 
@@ -134,20 +134,20 @@ impl<'a> VersionReports<'a> {
         Some(&self.peers.get(&node)?.version_report()?.report)
     }
 
-    fn boot_mark_of(&self, node: NodeId) -> Option<u64> {
+    fn boot_nonce_of(&self, node: NodeId) -> Option<u64> {
         match self.is_me(node) {
-            true => Some(self.identity.boot_id().mark),
-            false => self.peers.get(&node).map(|peer| peer.boot_id().mark),
+            true => Some(self.identity.boot_id().nonce),
+            false => self.peers.get(&node).map(|peer| peer.boot_id().nonce),
         }
     }
 
     /// Whether the member `of` is connected with exactly those boots of the other members that
-    /// `boot_mark_of` names.
-    fn has_met(&self, of: NodeId, boot_mark_of: impl Fn(NodeId) -> Option<u64>) -> bool {
+    /// `boot_nonce_of` names.
+    fn has_met(&self, of: NodeId, boot_nonce_of: impl Fn(NodeId) -> Option<u64>) -> bool {
         let Some(report) = self.of(of) else { return false };
         let met: BTreeMap<NodeId, u64> = report.met.iter().copied().collect();
         let mut members = self.view.members().map(|entry| entry.node).filter(|node| *node != of);
-        members.all(|node| met.get(&node).copied() == boot_mark_of(node))
+        members.all(|node| met.get(&node).copied() == boot_nonce_of(node))
     }
 
     /// Whether this node has all that each member had sent before its latest version report. Two

@@ -30,14 +30,14 @@ pub(crate) struct Departures {
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Electorate {
     pub(crate) number: u64,
-    pub(crate) current: Voters,
-    /// The earlier voters, whose majority is needed as well until it knows of the current ones.
-    pub(crate) before: Option<Voters>,
+    pub(crate) current: Electors,
+    /// The earlier electors, whose majority is needed as well until it knows of the current ones.
+    pub(crate) before: Option<Electors>,
 }
 
 /// Two sorted lists of node ids.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Voters {
+pub(crate) struct Electors {
     pub(crate) nodes: Vec<NodeId>,
     /// The absent members whose votes new members have taken over.
     pub(crate) displaced: Vec<NodeId>,

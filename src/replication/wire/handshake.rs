@@ -137,9 +137,9 @@ impl DialPurpose for BusyNode {
 /// The dialler wants the acceptor to connect it with another member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TunnelRequest {
-    /// The dialler's node id, and the random mark of its boot.
+    /// The dialler's node id, and the nonce of its boot.
     pub origin: NodeId,
-    pub boot_mark: u64,
+    pub boot_nonce: u64,
     pub target: NodeId,
 }
 

@@ -12,14 +12,14 @@ pub struct BootId {
     /// number only if one of them started from an outdated copy of the other's disk.
     pub(crate) start: u64,
     /// A random number, drawn at the start, that tells such boots apart.
-    pub(crate) mark: u64,
+    pub(crate) nonce: u64,
 }
 
 impl BootId {
     /// Whether this boot started from an older disk than the one that `known`, a boot of the same
     /// incarnation, has left behind.
     pub(crate) fn is_outdated_by(&self, known: BootId) -> bool {
-        self.start < known.start || self.start == known.start && self.mark != known.mark
+        self.start < known.start || self.start == known.start && self.nonce != known.nonce
     }
 }
 

@@ -120,7 +120,7 @@ pub struct VersionReport {
     pub(crate) collected: VersionVector,
     /// How many record groups the sender has made durable. This number only rises.
     pub(crate) kept: u64,
-    /// The peers that have a connection to the sender, each with the random mark of its boot.
+    /// The peers that have a connection to the sender, each with the nonce of its boot.
     pub(crate) met: Vec<(NodeId, u64)>,
     pub(crate) parted: Vec<(NodeId, u64, u64)>,
     /// The sender's progress in the current step of the move protocol, under the same view.
@@ -157,12 +157,12 @@ impl VersionReport {
     }
 }
 
-/// Says that a node has exchanged no data with the `absent` members since it drew the `mark` (see
+/// Says that a node has exchanged no data with the `absent` members since it drew the `nonce` (see
 /// `absence`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SideReport {
     pub(crate) absent: Vec<NodeId>,
-    pub(crate) mark: u64,
+    pub(crate) nonce: u64,
     pub(crate) fence: Option<u64>,
 }
 

@@ -37,7 +37,7 @@ pub(crate) mod vector;
 
 pub use candidacy::Contact;
 pub(crate) use candidacy::{Candidacy, Choice, Claim, Condition, Merit, WithoutQuorum};
-pub(crate) use departures::{DepartureReport, Departures, Electorate, Voters};
+pub(crate) use departures::{DepartureReport, Departures, Electorate, Electors};
 pub(crate) use frame::decompress;
 pub use frame::{EncodedFrame, FrameError, FrameReader, HEADER_BYTES, PeerFrame};
 pub use frame_writer::FrameWriter;

@@ -149,7 +149,7 @@ impl Sides<'_> {
             FeedVerdict::Sound
         } else if self.event_for(member).is_some() {
             FeedVerdict::Undecided
-        } else if [self.roster.contains(member), self.is_announced(member)]
+        } else if [self.present.contains(member), self.is_announced(member)]
             .contains(&change.has_joined)
         {
             // The two differ only while a join waits for memory.

@@ -7,7 +7,7 @@ use crate::forms::Entry;
 use crate::key::{KeyRef, is_hidden};
 use crate::locks::WaitPolicy;
 use crate::scope::{Author, Keys, Mode};
-use crate::table::{Keyspace, RecordingMemory, Roster, db_of};
+use crate::table::{Keyspace, Present, RecordingMemory, db_of};
 use headcount_base::Name;
 use headcount_base::derived_key::Derived;
 use headcount_config::RecordingRules;
@@ -110,12 +110,12 @@ impl<'k> RecordedKeys<'k> {
     pub fn compare_all(&self, key: KeyRef<'_>, cursor: ComparisonCursor) -> ComparedPage {
         self.with_sides(key, |sides| {
             let (position, members) = match (&sides.seen, cursor.is_in_seen) {
-                (_, false) if sides.admits_joins => sides.roster.scan(cursor.position, PAGE),
+                (_, false) if sides.admits_joins => sides.present.scan(cursor.position, PAGE),
                 (Some(seen), true) => seen.scan(cursor.position, PAGE),
                 _ => (0, Vec::new()),
             };
             let differs = |member: &&&[u8]| match cursor.is_in_seen {
-                true => !sides.roster.contains(member) && sides.is_announced(member),
+                true => !sides.present.contains(member) && sides.is_announced(member),
                 false => !sides.is_announced(member),
             };
             let differing = members.iter().filter(differs).map(|it| Name::from_slice(it)).collect();
@@ -200,17 +200,17 @@ impl<'k> RecordedKeys<'k> {
 
 /// A key's members, and what was last announced of them.
 pub(super) struct Sides<'a> {
-    pub(super) roster: Roster<'a>,
+    pub(super) present: Present<'a>,
     pub(super) seen: Option<HashView<'a>>,
     admits_joins: bool,
 }
 
 impl<'a> Sides<'a> {
     pub(super) fn of(keys: &'a Keys<'_>, key: KeyRef<'_>, seen: KeyRef<'_>) -> Sides<'a> {
-        let roster = keys.entry(key).ok().flatten().map(|entry| Roster::of(entry, keys.now_ms));
+        let present = keys.entry(key).ok().flatten().map(|entry| Present::of(entry, keys.now_ms));
         let seen = keys.hash(seen).ok().flatten();
         let admits_joins = keys.keyspace.recording.events_allowance().admits(seen.is_some());
-        Sides { roster: roster.unwrap_or_default(), seen, admits_joins }
+        Sides { present: present.unwrap_or_default(), seen, admits_joins }
     }
 
     /// Whether the member's last event is a join.
@@ -221,7 +221,7 @@ impl<'a> Sides<'a> {
 
     /// Whether the member has joined or left; `None` if it needs no event, or has to wait for room.
     pub(super) fn event_for(&self, member: &[u8]) -> Option<bool> {
-        let is_in = self.roster.contains(member);
+        let is_in = self.present.contains(member);
         (is_in != self.is_announced(member) && (self.admits_joins || !is_in)).then_some(is_in)
     }
 }

@@ -5,7 +5,7 @@ use crate::forms::AccessError;
 use crate::key::KeyRef;
 use crate::scope::Keys;
 use headcount_crdt::{
-    EntryId, GcEpoch, MemberDeadline, MembersView, NodeLedger, PartKind, PartName, StreamPart,
+    EntryId, GcCycle, MemberDeadline, MembersView, NodeLedger, PartKind, PartName, StreamPart,
 };
 use std::ops::RangeInclusive;
 use std::sync::atomic::Ordering;
@@ -33,9 +33,9 @@ impl Keys<'_> {
         self.edit_members(key, missing, edit)
     }
 
-    /// The GC epoch up to which consumer groups count as having waited for a causal gap to close.
-    pub fn gap_epoch(&self) -> GcEpoch {
-        self.keyspace.gc.gap_epoch()
+    /// The GC cycle up to which consumer groups count as having waited for a causal gap to close.
+    pub fn gap_cycle(&self) -> GcCycle {
+        self.keyspace.gc.gap_cycle()
     }
 
     /// How this node chooses the ids of entries.

@@ -1,7 +1,7 @@
 //! Garbage collection of tombstones, by causal stability (see docs/design/replication.md).
 //!
-//! Once all members have confirmed that they hold what this node held when it closed a GC epoch,
-//! the caller *collects* the keys of that epoch. Expired incarnations take two more steps: the
+//! Once all members have confirmed that they hold what this node held when it closed a GC cycle,
+//! the caller *collects* the keys of that cycle. Expired incarnations take two more steps: the
 //! caller marks them as *causally stable*, and *drops* them once all members have done the same.
 
 use super::OldNames;
@@ -9,7 +9,7 @@ use crate::forms::{DIRTY, EXPIRED, Entry, HAS_TOMBSTONES};
 use crate::key::KeyRef;
 use crate::table::{EntrySummary, Keyspace, ListedKey, Shard, db_of};
 use headcount_base::{Name, Tag};
-use headcount_crdt::{Adoption, Dropped, Due, GcEpoch, Key, Postponed};
+use headcount_crdt::{Adoption, Dropped, Due, GcCycle, Key, Postponed};
 use smallvec::SmallVec;
 use std::collections::BTreeSet;
 
@@ -36,7 +36,7 @@ impl ExpiredKey {
 /// What the members have confirmed.
 #[derive(Clone, Copy, Debug)]
 pub struct ConfirmedGarbage<'a> {
-    pub upto: GcEpoch,
+    pub upto: GcCycle,
     /// The Unix time that all clocks have reached. Members that expire later stay.
     pub passed_ms: u64,
     /// What applies if some members are absent.
@@ -72,7 +72,7 @@ struct Collected {
     resets: bool,
     /// Whether the key's resets or an unused deadline wait for one more confirmation.
     waits: bool,
-    /// Whether the next GC epoch has to list the key for another reason.
+    /// Whether the next GC cycle has to list the key for another reason.
     is_unfinished: bool,
 }
 
@@ -84,7 +84,7 @@ fn sorted(tags: impl IntoIterator<Item = Tag>) -> SmallVec<[Tag; 1]> {
     tags
 }
 
-/// Ends GC epochs, lists their keys, and drops the tombstones that all members have confirmed.
+/// Ends GC cycles, lists their keys, and drops the tombstones that all members have confirmed.
 #[derive(Clone, Copy)]
 pub struct TombstoneCollector<'k> {
     pub(super) keyspace: &'k Keyspace,
@@ -110,15 +110,15 @@ impl TombstoneCollector<'_> {
             let mut shard = self.keyspace.shard(self.keyspace.lock_of(key)).write();
             self.settle_deadlines(&mut shard, key, now_ms);
             let Some(entry) = shard.find(key.hash, key.name) else { continue };
-            let has_gc_epochs = entry.noted() > 0;
-            if !has_gc_epochs && entry.flags.has(EXPIRED) && entry.is_past(now_ms) {
+            let has_gc_cycles = entry.noted() > 0;
+            if !has_gc_cycles && entry.flags.has(EXPIRED) && entry.is_past(now_ms) {
                 continue;
             }
-            let is_whole = match has_gc_epochs {
+            let is_whole = match has_gc_cycles {
                 true => entry.renewed() <= confirmed.upto.0,
                 false => listings.contains(&listed.with_tombstones(entry.tombstones_noted())),
             };
-            let is_unlisted = !has_gc_epochs && !is_whole && entry.flags.has(HAS_TOMBSTONES);
+            let is_unlisted = !has_gc_cycles && !is_whole && entry.flags.has(HAS_TOMBSTONES);
             shard.collected = shard.collected.max(confirmed.upto);
             self.edit_garbage(&mut shard, key, now_ms, |_, state| {
                 let is_old = |id| old.is_some_and(|old| old.has_incarnation(key, id));
@@ -168,9 +168,9 @@ impl TombstoneCollector<'_> {
 
     /// Marks expired incarnations as causally stable: all members know that they have expired. They
     /// are no longer sent to peers, and a peer that sends one with another deadline has created it
-    /// again. `gc_epoch` is the epoch in which they expired, or 0 if they became stable before this
+    /// again. `gc_cycle` is the cycle in which they expired, or 0 if they became stable before this
     /// boot. Returns the lock numbers of their shards.
-    pub fn mark_stable(self, keys: &[ExpiredKey], gc_epoch: GcEpoch, now_ms: u64) -> BTreeSet<u32> {
+    pub fn mark_stable(self, keys: &[ExpiredKey], gc_cycle: GcCycle, now_ms: u64) -> BTreeSet<u32> {
         let mut locks = BTreeSet::new();
         for ExpiredKey { db, name, expired } in keys {
             let key = KeyRef::new(*db, name);
@@ -178,17 +178,17 @@ impl TombstoneCollector<'_> {
             if shard.find(key.hash, name).is_none() {
                 continue;
             }
-            shard.collected = shard.collected.max(gc_epoch);
-            shard.stable_deadlines.add(key.hash, expired, gc_epoch);
+            shard.collected = shard.collected.max(gc_cycle);
+            shard.stable_deadlines.add(key.hash, expired, gc_cycle);
             shard.retain_stable_deadlines(key, self.keyspace.me(), now_ms);
             locks.insert(self.keyspace.lock_of(key));
         }
         locks
     }
 
-    /// The keys that [`TombstoneCollector::mark_stable`] has marked for a GC epoch in one shard.
-    pub fn stable_keys(self, lock: u32, gc_epoch: GcEpoch) -> Vec<ListedKey> {
-        self.keyspace.shard(lock).read().stable_deadlines.listed_in(db_of(lock), gc_epoch)
+    /// The keys that [`TombstoneCollector::mark_stable`] has marked for a GC cycle in one shard.
+    pub fn stable_keys(self, lock: u32, gc_cycle: GcCycle) -> Vec<ListedKey> {
+        self.keyspace.shard(lock).read().stable_deadlines.listed_in(db_of(lock), gc_cycle)
     }
 
     /// Drops the incarnations that all members have marked as causally stable.
@@ -247,10 +247,10 @@ impl TombstoneCollector<'_> {
         if is_gone {
             self.keyspace.put_fingerprint(key.db, shard, position, 0);
         } else if is_new || is_unfinished || is_empty {
-            // A dirty entry is removed in a later GC epoch, once it has been drained.
+            // A dirty entry is removed in a later GC cycle, once it has been drained.
             self.keyspace.note_tombstones(key.db, entry, is_new, now_ms);
-        } else if !after.key_tombstones && entry.noted() != self.keyspace.gc_epoch().0 {
-            entry.clear_gc_epochs();
+        } else if !after.key_tombstones && entry.noted() != self.keyspace.gc_cycle().0 {
+            entry.clear_gc_cycles();
         }
         shard.note_change(position, before, after, now_ms, &self.keyspace.sweep);
         shard.retain_stable_deadlines(key, self.keyspace.me(), now_ms);
@@ -285,7 +285,7 @@ impl TombstoneCollector<'_> {
                 false => due.on_side(),
             };
         }
-        let postponed = state.reset_expired(now_ms, due, self.keyspace.gc_epoch(), passed_ms);
+        let postponed = state.reset_expired(now_ms, due, self.keyspace.gc_cycle(), passed_ms);
         let had_member_tombstones = state.has_member_tombstones() || due.is_rest();
         let mut dropped = state.collect(now_ms, due, |id| is_whole && is_young(id), &[]);
         let has_offers = state.collect_offers((passed_ms, now_ms), is_young, &mut dropped);
@@ -294,7 +294,7 @@ impl TombstoneCollector<'_> {
             && state.has_unused_deadlines(now_ms)
             && are_young(state);
         // No batch announces that a collection member has expired, so peers may still have been
-        // writing to the key when they confirmed this GC epoch. The deadline stays until they have
+        // writing to the key when they confirmed this GC cycle. The deadline stays until they have
         // confirmed one more batch.
         let waits = is_unused && had_member_tombstones && self.keyspace.has_peers();
         if is_unused && !waits {

@@ -3,7 +3,7 @@
 //! An exact sum would slow every write. So the shards are measured in turn, and each one's last
 //! result is corrected by how many of its keys have gained or lost tombstones since.
 
-use super::gc_epochs::ENTRIES_PER_KEY;
+use super::gc_cycles::ENTRIES_PER_KEY;
 use crate::forms::{Entry, HAS_TOMBSTONES, VISIBLE};
 use crate::table::{Keyspace, Shard};
 use headcount_crdt::Members;
@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 /// The number of keys that one call measures, in less than a millisecond.
 const MEASURED_KEYS: usize = 8_192;
 
-/// What an entry takes in its shard's tables and in the list of a GC epoch.
+/// What an entry takes in its shard's tables and in the list of a GC cycle.
 const INDEX_BYTES: usize = 32;
 
 /// What a key takes more because tombstones keep it from its smallest form.

@@ -4,7 +4,7 @@ use crate::forms::{Entry, State};
 use crate::key::KeyRef;
 use crate::scope::Keys;
 use headcount_base::{Replica, Stamp};
-use headcount_crdt::{FoldChange, GcEpoch, Key, Received, Tombstones};
+use headcount_crdt::{FoldChange, GcCycle, Key, Received, Tombstones};
 
 /// The state of a key in a backup.
 pub struct BackupState<'a> {
@@ -46,7 +46,7 @@ pub struct Restorer<'a, 'k> {
 impl Restorer<'_, '_> {
     /// Merges a state into a key, except for expired incarnations. This node then sends the whole
     /// result to its peers, like a write of its own. `admits` decides whether the state may be
-    /// merged into a shard whose tombstones were collected up to the given GC epoch; the rule is in
+    /// merged into a shard whose tombstones were collected up to the given GC cycle; the rule is in
     /// docs/design/backup.md. `writers` are the other replicas that are writing at present.
     ///
     /// # Errors
@@ -57,7 +57,7 @@ impl Restorer<'_, '_> {
         key: KeyRef<'_>,
         backup: BackupState<'_>,
         writers: &[Replica],
-        admits: impl FnOnce(GcEpoch) -> Result<(), E>,
+        admits: impl FnOnce(GcCycle) -> Result<(), E>,
     ) -> Result<(), NotMerged<E>> {
         let (keyspace, now_ms) = (self.keys.keyspace, self.keys.now_ms);
         let BackupState { state: mut theirs, read_ms, received_there, received_here } = backup;

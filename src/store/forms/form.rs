@@ -53,7 +53,7 @@ pub(crate) trait Form {
     }
 
     /// A digest of the tombstones, which changes with each new one; 0 if there are none. Tombstones
-    /// of members are left out, because they carry their own GC epochs.
+    /// of members are left out, because they carry their own GC cycles.
     fn tombstones(&self) -> u64 {
         0
     }

@@ -17,7 +17,7 @@ use headcount_crdt::{Counter, DeadlineRegister, Incarnation, Key};
 pub(crate) struct Superseded {
     /// The incarnations, ordered by id.
     all: Vec<ExpiredIncarnation>,
-    /// The number of incarnations at the start of `all` that closed GC epochs have listed.
+    /// The number of incarnations at the start of `all` that closed GC cycles have listed.
     listed: u32,
     /// Whether a DEL or SET may find anything to reset in them.
     may_have_values: bool,
@@ -239,18 +239,18 @@ impl Entry {
             .or_else(|| Some(self.superseded()[self.state.superseded()?.position(id)?].deadline()))
     }
 
-    /// The deadlines of the superseded incarnations that no closed GC epoch may have listed.
+    /// The deadlines of the superseded incarnations that no closed GC cycle may have listed.
     pub(crate) fn unlisted_deadlines(&self) -> impl Iterator<Item = DeadlineRegister> {
         let listed = self.state.superseded().map_or(0, |superseded| superseded.listed);
         self.superseded()[listed as usize..].iter().map(ExpiredIncarnation::deadline)
     }
 
-    /// Records that no GC epoch lists any superseded incarnation.
+    /// Records that no GC cycle lists any superseded incarnation.
     pub(crate) fn note_unlisted(&mut self) {
         self.state.edit_superseded(|superseded| superseded.listed = 0);
     }
 
-    /// Records that a GC epoch lists the superseded incarnations that had expired by `now_ms`.
+    /// Records that a GC cycle lists the superseded incarnations that had expired by `now_ms`.
     pub(crate) fn note_listed(&mut self, now_ms: u64) {
         let count = self.unlisted_deadlines().take_while(|it| it.is_past(now_ms)).count();
         if count > 0 {

@@ -234,7 +234,7 @@ impl Entry {
         self.name = Name::from_slice(name);
         self.flags.lower(DIRTY | GROUPED | PARTLY_DIRTY);
         self.state.edit_superseded(std::mem::take);
-        self.clear_gc_epochs();
+        self.clear_gc_cycles();
         if let Some(State::Growing(growing)) = self.state.in_place() {
             growing.log_whole();
         }

@@ -113,10 +113,10 @@ impl<'k> Keys<'k> {
     /// Records that data of a shard was deleted without tombstones. From now on, RESTORE … MERGE
     /// refuses backups that may still hold that data, as it does after garbage collection.
     fn note_deletion(&mut self, lock: u32) {
-        let (keyspace, gc_epoch) = (self.keyspace, self.keyspace.gc_epoch());
+        let (keyspace, gc_cycle) = (self.keyspace, self.keyspace.gc_cycle());
         let shard = self.shard_by_lock(lock);
-        shard.collected = shard.collected.max(gc_epoch);
-        keyspace.removals.note_deletion(gc_epoch);
+        shard.collected = shard.collected.max(gc_cycle);
+        keyspace.removals.note_deletion(gc_cycle);
         if self.groups_write(lock, 0) {
             // One drain has to take the removal and the other writes of the command.
             keyspace.grouped.lock().push((lock, 0));

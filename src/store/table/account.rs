@@ -62,7 +62,7 @@ impl Keyspace {
         let is_simple =
             || !entry.flags.has(VISIBLE) && entry.is_compact() && !entry.has_superseded();
         if is_first && before.tombstones == 0 && !has_member_tombstones && is_simple() {
-            // Most keys are never written again, and need no room for GC epochs. The collector
+            // Most keys are never written again, and need no room for GC cycles. The collector
             // sees by a hash whether their tombstones are still the same.
             self.queue(db, entry, now_ms);
         } else if is_first || is_changed && tombstones != 0 || has_member_tombstones {
@@ -110,17 +110,17 @@ impl Keyspace {
         self.conclude(shard, (KeyRef::new(db, &name), position), change, expired_ms);
     }
 
-    /// Queues the key for garbage collection after the current GC epoch. `is_new` means that it has
+    /// Queues the key for garbage collection after the current GC cycle. `is_new` means that it has
     /// a new tombstone, other than that of a member.
     pub(crate) fn note_tombstones(&self, db: u16, entry: &mut Entry, is_new: bool, now_ms: u64) {
-        let gc_epoch = self.gc_epoch();
+        let gc_cycle = self.gc_cycle();
         if is_new || entry.noted() == 0 && entry.tombstones_noted() != 0 {
-            entry.set_renewed(gc_epoch.0);
+            entry.set_renewed(gc_cycle.0);
         }
-        if entry.noted() == gc_epoch.0 {
+        if entry.noted() == gc_cycle.0 {
             self.gc.note_time(now_ms);
         } else {
-            entry.set_noted(gc_epoch.0);
+            entry.set_noted(gc_cycle.0);
             self.queue(db, entry, now_ms);
         }
     }
@@ -156,7 +156,7 @@ impl Entry {
 
     /// A digest of the entry's tombstones and expired state, as of the last [`Keyspace::account`];
     /// 0 if it has none. Tombstones of members are left out, because they carry their own GC
-    /// epochs.
+    /// cycles.
     pub(crate) fn tombstones_noted(&self) -> u64 {
         let is_past = self.flags.has(EXPIRED) && self.is_compact();
         let past = if is_past { self.deadline_stamp().0 << 1 | 1 } else { 0 };

@@ -12,7 +12,7 @@
 //! answer it needs. The questions are on the path of every request, so they are always inlined.
 
 use super::keyspace::Keyspace;
-use headcount_crdt::{GcEpoch, Tombstones};
+use headcount_crdt::{GcCycle, Tombstones};
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicU8, AtomicU64};
 
@@ -143,16 +143,16 @@ impl Keyspace {
         self.history.regime.fetch_or(UNSHARED, Relaxed);
     }
 
-    /// Whether a write keeps what it deletes as tombstones, and in which GC epoch.
+    /// Whether a write keeps what it deletes as tombstones, and in which GC cycle.
     pub(crate) fn tombstones(&self) -> Tombstones {
         match self.history.tracks_changes() {
-            true => Tombstones::Keep(self.gc_epoch()),
+            true => Tombstones::Keep(self.gc_cycle()),
             false => Tombstones::Drop,
         }
     }
 
-    pub fn gc_epoch(&self) -> GcEpoch {
-        self.gc.epoch()
+    pub fn gc_cycle(&self) -> GcCycle {
+        self.gc.cycle()
     }
 }
 

@@ -70,7 +70,7 @@ pub struct Keyspace {
     pub removals: Removals,
     /// What this node has given to clients that no other node should give too.
     pub claims: CachePadded<Claims>,
-    /// The current GC epoch, and the keys that got tombstones in it.
+    /// The current GC cycle, and the keys that got tombstones in it.
     pub(crate) gc: GcState,
     /// The shards that a flush has yet to reach. Every request reads whether there are any.
     pub(crate) unflushed: CachePadded<UnflushedShards>,

@@ -9,7 +9,7 @@ use xxhash_rust::xxh3::xxh3_64;
 /// Maximum number of keys in a chunk.
 pub const CHUNK_KEYS: usize = 1_024;
 
-/// A key that gained tombstones in a GC epoch. One with several expired incarnations is listed once
+/// A key that gained tombstones in a GC cycle. One with several expired incarnations is listed once
 /// for each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(C, packed(2))]
@@ -17,7 +17,7 @@ pub struct ListedKey {
     pub db: u16,
     pub(crate) hash: u64,
     /// An odd number is a hash of the tag of an expired deadline. An even one is 0, or a hash of
-    /// the tombstones of an entry that stores no GC epochs.
+    /// the tombstones of an entry that stores no GC cycles.
     pub(super) check: u32,
 }
 
@@ -46,7 +46,7 @@ impl ListedKey {
         self.check & 1 == 1
     }
 
-    /// Whether a list with this listing needs no `other`. An entry that stores its GC epochs is
+    /// Whether a list with this listing needs no `other`. An entry that stores its GC cycles is
     /// collected without a hash of its tombstones.
     pub fn replaces(&self, other: &ListedKey) -> bool {
         self == other || self.is_same_key(other) && self.check == 0 && !other.has_expired()

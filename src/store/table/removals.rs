@@ -10,7 +10,7 @@ use super::mark::KEPT;
 use super::shard::Shard;
 use crate::key::KeyRef;
 use headcount_base::Name;
-use headcount_crdt::{Delta, GcEpoch};
+use headcount_crdt::{Delta, GcCycle};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 /// Memory that a removal takes besides the bytes of its names, including its share of a list's
@@ -35,7 +35,7 @@ impl Removal {
 /// The removals without tombstones, summed up over all shards.
 #[derive(Debug, Default)]
 pub struct Removals {
-    /// For even and for odd GC epochs, whether keys were deleted without tombstones since the last
+    /// For even and for odd GC cycles, whether keys were deleted without tombstones since the last
     /// [`Keyspace::take_deleted_in`].
     deleted_in: [AtomicBool; 2],
     /// Memory taken by the names of removed keys until their shards are drained.
@@ -48,9 +48,9 @@ impl Removals {
         self.unlogged_bytes.load(Ordering::Relaxed)
     }
 
-    /// Records that keys were deleted without tombstones in this GC epoch.
-    pub(crate) fn note_deletion(&self, gc_epoch: GcEpoch) {
-        let deleted = &self.deleted_in[gc_epoch.0 as usize % 2];
+    /// Records that keys were deleted without tombstones in this GC cycle.
+    pub(crate) fn note_deletion(&self, gc_cycle: GcCycle) {
+        let deleted = &self.deleted_in[gc_cycle.0 as usize % 2];
         // The flag is nearly always set already, and a load is cheaper than a store.
         if !deleted.load(Ordering::SeqCst) {
             deleted.store(true, Ordering::SeqCst);
@@ -59,10 +59,10 @@ impl Removals {
 }
 
 impl Keyspace {
-    /// Returns whether keys were deleted without tombstones in this GC epoch, and clears that flag.
-    /// Epochs of the same parity share a flag.
-    pub fn take_deleted_in(&self, gc_epoch: GcEpoch) -> bool {
-        self.removals.deleted_in[gc_epoch.0 as usize % 2].swap(false, Ordering::SeqCst)
+    /// Returns whether keys were deleted without tombstones in this GC cycle, and clears that flag.
+    /// Cycles of the same parity share a flag.
+    pub fn take_deleted_in(&self, gc_cycle: GcCycle) -> bool {
+        self.removals.deleted_in[gc_cycle.0 as usize % 2].swap(false, Ordering::SeqCst)
     }
 
     /// Removes a key with all its state, when the log is replayed.

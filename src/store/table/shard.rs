@@ -17,7 +17,7 @@ use crate::watchers::WatchTable;
 use headcount_base::hash::hash_name;
 use headcount_base::name_table::NameTable;
 use headcount_base::{Replica, Tag, prefetch_start};
-use headcount_crdt::GcEpoch;
+use headcount_crdt::GcCycle;
 use smallvec::SmallVec;
 use std::collections::BTreeSet;
 use std::mem::offset_of;
@@ -53,9 +53,9 @@ pub(crate) struct Shard {
     pub(crate) flushed: Vec<Shard>,
     /// While a flush has yet to reach the shard, the hashes of the keys that it has to leave alone.
     pub(crate) flushed_early: Option<BTreeSet<u64>>,
-    /// The latest GC epoch in which this shard has dropped tombstones or found an expiry causally
+    /// The latest GC cycle in which this shard has dropped tombstones or found an expiry causally
     /// stable; 0 if there was none since startup.
-    pub(crate) collected: GcEpoch,
+    pub(crate) collected: GcCycle,
     pub(super) loan: Option<Box<Loan>>,
 }
 

@@ -6,7 +6,7 @@
 
 use super::ListedKey;
 use headcount_base::Tag;
-use headcount_crdt::GcEpoch;
+use headcount_crdt::GcCycle;
 use smallvec::SmallVec;
 use std::ops::Range;
 
@@ -18,8 +18,8 @@ pub(crate) struct StableDeadlines(Vec<StableDeadline>);
 struct StableDeadline {
     key: u64,
     tag: u32,
-    /// A deadline is stored once for each GC epoch that has listed it.
-    gc_epoch: GcEpoch,
+    /// A deadline is stored once for each GC cycle that has listed it.
+    gc_cycle: GcCycle,
 }
 
 impl StableDeadlines {
@@ -37,12 +37,12 @@ impl StableDeadlines {
         self.0.binary_search_by_key(&(key, ListedKey::check_of(tag)), |it| (it.key, it.tag)).is_ok()
     }
 
-    pub(crate) fn add(&mut self, key: u64, tags: &[Tag], gc_epoch: GcEpoch) {
+    pub(crate) fn add(&mut self, key: u64, tags: &[Tag], gc_cycle: GcCycle) {
         let Range { start, end } = self.range(key);
         if self.0.len() + tags.len() > self.0.capacity() {
             self.0.reserve_exact(tags.len() + self.0.len() / 8);
         }
-        let new = |tag: &Tag| StableDeadline { key, tag: ListedKey::check_of(*tag), gc_epoch };
+        let new = |tag: &Tag| StableDeadline { key, tag: ListedKey::check_of(*tag), gc_cycle };
         self.0.splice(end..end, tags.iter().map(new));
         self.0[start..end + tags.len()].sort_unstable();
     }
@@ -59,9 +59,9 @@ impl StableDeadlines {
         }
     }
 
-    /// The deadlines that a GC epoch has listed, sorted.
-    pub(crate) fn listed_in(&self, db: u16, gc_epoch: GcEpoch) -> Vec<ListedKey> {
-        let listed = self.0.iter().filter(|it| it.gc_epoch == gc_epoch);
+    /// The deadlines that a GC cycle has listed, sorted.
+    pub(crate) fn listed_in(&self, db: u16, gc_cycle: GcCycle) -> Vec<ListedKey> {
+        let listed = self.0.iter().filter(|it| it.gc_cycle == gc_cycle);
         listed.map(|it| ListedKey { db, hash: it.key, check: it.tag }).collect()
     }
 

@@ -340,9 +340,9 @@ fn only_a_member_gets_a_tunnel_and_only_to_a_member() {
         "--cluster-peer",
         &seed,
     ]);
-    let ask = |secret: &[u8], [origin, target]: [u32; 2], boot_mark| {
+    let ask = |secret: &[u8], [origin, target]: [u32; 2], boot_nonce| {
         let (origin, target) = (NodeId::new(origin), NodeId::new(target));
-        let request = TunnelRequest { origin, boot_mark, target };
+        let request = TunnelRequest { origin, boot_nonce, target };
         let (mut client, dialler) =
             (relay.connect(), HandshakeClient::new(secret, [7; 32], request));
         client.send(&dialler.hello());

@@ -173,9 +173,9 @@ impl<V: Edited> Nodes<V> {
                 }
             }
             Op::Collect => {
-                self.full.collect(tombstones.gc_epoch(), true);
+                self.full.collect(tombstones.gc_cycle(), true);
                 let mut full = std::mem::take(&mut self.compact).into_full();
-                full.collect(tombstones.gc_epoch(), true);
+                full.collect(tombstones.gc_cycle(), true);
                 self.compact = full.into();
                 self.compact.shrink();
             }

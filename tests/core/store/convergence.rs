@@ -99,8 +99,8 @@ fn run_alone(commands: &[(Command, u64)]) -> Result<(), TestCaseError> {
         prop_assert_eq!(seen(&alone, now_ms), seen(&with_peers, now_ms));
         if *wait_ms > 30 {
             with_peers.expirer().expire(now_ms, 10_000);
-            let (gc_epoch, keys) = with_peers.close_gc_epoch(now_ms);
-            let ended = with_peers.collect(&keys, gc_epoch, now_ms, now_ms);
+            let (gc_cycle, keys) = with_peers.close_gc_cycle(now_ms);
+            let ended = with_peers.collect(&keys, gc_cycle, now_ms, now_ms);
             with_peers.collector().drop_stable(&ended, now_ms);
             prop_assert_eq!(seen(&alone, now_ms), seen(&with_peers, now_ms));
         }

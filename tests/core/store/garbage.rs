@@ -4,7 +4,7 @@
 use crate::support::collecting::Collecting;
 use crate::support::drains::Drains;
 use headcount_base::Replica;
-use headcount_crdt::{Deadline, GcEpoch, MemberDeadline};
+use headcount_crdt::{Deadline, GcCycle, MemberDeadline};
 use headcount_store::{
     AccessError, ChangeHistory, HashEdit, KeyRef, Keyspace, ListedKey, Missing, Mode, Scope,
 };
@@ -71,16 +71,16 @@ fn spread(nodes: &[&Keyspace], now_ms: u64) {
     }
 }
 
-fn close(nodes: &[&Keyspace], now_ms: u64) -> Vec<(GcEpoch, Vec<ListedKey>)> {
+fn close(nodes: &[&Keyspace], now_ms: u64) -> Vec<(GcCycle, Vec<ListedKey>)> {
     nodes.iter().for_each(|node| assert!(node.expirer().expire(now_ms, 1_000) < 1_000));
-    let closed = nodes.iter().map(|node| node.close_gc_epoch(now_ms)).collect();
+    let closed = nodes.iter().map(|node| node.close_gc_cycle(now_ms)).collect();
     spread(nodes, now_ms);
     closed
 }
 
-/// Collects a GC epoch: its tombstones and its expired incarnations.
-fn collect(node: &Keyspace, gc_epoch: GcEpoch, keys: &[ListedKey], now_ms: u64) {
-    let ended = node.collect(keys, gc_epoch, now_ms, now_ms);
+/// Collects a GC cycle: its tombstones and its expired incarnations.
+fn collect(node: &Keyspace, gc_cycle: GcCycle, keys: &[ListedKey], now_ms: u64) {
+    let ended = node.collect(keys, gc_cycle, now_ms, now_ms);
     node.collector().drop_stable(&ended, now_ms);
 }
 
@@ -109,11 +109,11 @@ fn collected_keys_leave_nothing_behind_and_digests_do_not_change() {
     for (keyspace, (_, keys)) in [&a, &b].into_iter().zip(&closed) {
         assert_eq!(keyspace.collector().tombstones_waiting(), 3);
         assert_eq!(entries(keyspace).len(), 4);
-        keyspace.mark_listed(keys, GcEpoch(0), LATER_MS);
+        keyspace.mark_listed(keys, GcCycle(0), LATER_MS);
         assert_eq!(entries(keyspace).len(), 3, "what is sealed is not told any more");
     }
-    let (gc_epoch, keys) = &closed[0];
-    collect(&a, *gc_epoch, keys, LATER_MS);
+    let (gc_cycle, keys) = &closed[0];
+    collect(&a, *gc_cycle, keys, LATER_MS);
     assert_eq!(entries(&a), [b"stays"]);
     assert_eq!(a.collector().tombstones_waiting(), 0);
     assert_eq!(a.expirer().expire(LATER_MS, 1_000), 0, "nothing is due");
@@ -130,7 +130,7 @@ fn what_is_deleted_after_a_generation_is_not_collected_with_it() {
     set(&a, b"k", b"1", Deadline::Clear);
     assert_eq!(add(&a, b"k", 1, START_MS), Ok(2));
     set(&a, b"k", b"1", Deadline::Clear);
-    let (first, of_first) = a.close_gc_epoch(START_MS);
+    let (first, of_first) = a.close_gc_cycle(START_MS);
     assert_eq!(of_first.len(), 2);
     edit(&a, b"set", &[], &[b"y"], MemberDeadline::Keep);
     assert!(delete(&a, b"k"));
@@ -145,7 +145,7 @@ fn what_is_deleted_after_a_generation_is_not_collected_with_it() {
             .has_member_tombstones()
     );
     a.drain_states(LATER_MS, &mut |_| {});
-    let (second, of_second) = a.close_gc_epoch(START_MS);
+    let (second, of_second) = a.close_gc_cycle(START_MS);
     collect(&a, second, &of_second, LATER_MS);
     assert_eq!(entries(&a), Vec::<Vec<u8>>::new());
 }
@@ -166,16 +166,16 @@ fn an_expiry_by_another_deadline_is_confirmed_again() {
         let is_noted = |keys: &[ListedKey]| {
             keys.iter().any(|buried| a.collector().names_of(*buried).iter().any(|it| **it == *name))
         };
-        assert!(is_noted(&a.close_gc_epoch(LATER_MS).1));
+        assert!(is_noted(&a.close_gc_cycle(LATER_MS).1));
         spread(&[&a, &b, &c], LATER_MS);
-        let (gc_epoch, keys) = a.close_gc_epoch(LATER_MS);
+        let (gc_cycle, keys) = a.close_gc_cycle(LATER_MS);
         assert!(is_noted(&keys), "past by the word of c");
-        collect(&a, gc_epoch, &keys, LATER_MS);
+        collect(&a, gc_cycle, &keys, LATER_MS);
         assert!(a.states().get(0, name).is_none());
     }
 }
 
-/// The end of the key was noted while the node's clock was ahead, and the GC epoch is closed after
+/// The end of the key was noted while the node's clock was ahead, and the GC cycle is closed after
 /// the clock was corrected.
 #[test]
 fn what_ended_too_early_by_a_clock_is_noted_when_it_ends() {
@@ -184,12 +184,12 @@ fn what_ended_too_early_by_a_clock_is_noted_when_it_ends() {
     set(&b, b"ends", b"1", Deadline::Clear);
     spread(&[&b, &a], START_MS);
     assert_eq!(a.expirer().expire(START_MS + 1_100, 1_000), 1);
-    let (early, of_early) = a.close_gc_epoch(START_MS + 900);
+    let (early, of_early) = a.close_gc_cycle(START_MS + 900);
     // The key is not accessed until it has expired by the corrected clock as well.
     a.expirer().expire(START_MS + 1_100, 1_000);
     collect(&a, early, &of_early, START_MS + 1_100);
-    let (gc_epoch, keys) = a.close_gc_epoch(START_MS + 1_100);
-    collect(&a, gc_epoch, &keys, START_MS + 1_100);
+    let (gc_cycle, keys) = a.close_gc_cycle(START_MS + 1_100);
+    collect(&a, gc_cycle, &keys, START_MS + 1_100);
     assert_eq!((a.collector().tombstones_waiting(), a.states().get(0, b"k")), (0, None));
 }
 
@@ -201,16 +201,16 @@ fn a_busy_key_is_collected_too() {
     edit(&b, b"set", &[b"x"], &[], MemberDeadline::Keep);
     spread(&[&a, &b], START_MS);
     assert!(delete(&a, b"k") && delete(&a, b"set"));
-    let (gc_epoch, keys) = a.close_gc_epoch(START_MS);
+    let (gc_cycle, keys) = a.close_gc_cycle(START_MS);
     for round in 0..3 {
         assert_eq!(add(&a, b"k", 1, START_MS), Ok(round + 1));
         edit(&a, b"set", &[b"x", b"y"], &[b"y"], MemberDeadline::Keep);
         a.drain_states(START_MS, &mut |_| {});
-        a.close_gc_epoch(START_MS);
+        a.close_gc_cycle(START_MS);
     }
-    // A key that was written again after its only deletion takes a second GC epoch.
-    collect(&a, gc_epoch, &keys, START_MS);
-    let (second, mut keys) = a.close_gc_epoch(START_MS);
+    // A key that was written again after its only deletion takes a second GC cycle.
+    collect(&a, gc_cycle, &keys, START_MS);
+    let (second, mut keys) = a.close_gc_cycle(START_MS);
     keys.retain(|key| a.collector().names_of(*key).iter().any(|name| **name == *b"k"));
     assert_eq!(add(&a, b"k", 1, START_MS), Ok(4), "not drained yet");
     collect(&a, second, &keys, START_MS);
@@ -224,23 +224,23 @@ fn a_busy_key_is_collected_too() {
     assert!(told.has_member_tombstones(), "of later generations");
 }
 
-/// If an incarnation expired after the GC epoch was closed, its end is not confirmed, even though
+/// If an incarnation expired after the GC cycle was closed, its end is not confirmed, even though
 /// other tombstones of the key are.
 #[test]
 fn an_end_that_was_not_noted_is_not_collected() {
     let a = node(1);
     edit(&a, b"set", &[b"x", b"y"], &[b"x"], MemberDeadline::Keep);
-    let (gc_epoch, keys) = a.close_gc_epoch(START_MS);
+    let (gc_cycle, keys) = a.close_gc_cycle(START_MS);
     let mut scope = a.open(key(b"set"), Mode::Exclusive, START_MS);
     assert!(scope.set_deadline(key(b"set"), Some(START_MS + 10)));
     drop(scope);
-    collect(&a, gc_epoch, &keys, LATER_MS);
-    a.mark_listed(&keys, GcEpoch(0), LATER_MS);
+    collect(&a, gc_cycle, &keys, LATER_MS);
+    a.mark_listed(&keys, GcCycle(0), LATER_MS);
     let told = a.states().get(0, b"set").expect("its end is not confirmed");
     assert!(told.incarnations()[0].is_past(LATER_MS));
     a.drain_states(LATER_MS, &mut |_| {});
-    let (gc_epoch, keys) = a.close_gc_epoch(LATER_MS);
-    collect(&a, gc_epoch, &keys, LATER_MS);
+    let (gc_cycle, keys) = a.close_gc_cycle(LATER_MS);
+    collect(&a, gc_cycle, &keys, LATER_MS);
     assert_eq!(a.states().get(0, b"set"), None);
 }
 
@@ -372,9 +372,9 @@ fn a_key_revived_by_a_clock_set_back_expires_again() {
 fn what_expires_while_an_epoch_is_closed_belongs_to_the_next_one() {
     let a = node(1);
     set(&a, b"ends", b"text", Deadline::At(START_MS + 10));
-    a.close_gc_epoch(START_MS);
+    a.close_gc_cycle(START_MS);
     assert_eq!(a.expirer().expire(START_MS + 10, 1_000), 1);
-    let ended = |now_ms| a.close_gc_epoch(now_ms).1.iter().any(|it| it.has_expired());
+    let ended = |now_ms| a.close_gc_cycle(now_ms).1.iter().any(|it| it.has_expired());
     assert_eq!([START_MS + 9, START_MS + 12, START_MS + 13].map(ended), [false, true, false]);
     assert_eq!(a.expirer().expire(START_MS + 20, 1_000), 0);
 }
@@ -423,7 +423,7 @@ fn the_end_of_a_counter_that_a_peer_has_deleted_is_noted() {
     a.open(key(b"k"), Mode::Exclusive, START_MS).set_deadline(key(b"k"), Some(START_MS + 500));
     spread(&[&a, &b], START_MS);
     assert_eq!(text(&a, b"k", START_MS), None);
-    let noted = |closed: Vec<(GcEpoch, Vec<ListedKey>)>| {
+    let noted = |closed: Vec<(GcCycle, Vec<ListedKey>)>| {
         let keys = closed.into_iter().map(|(_, keys)| keys);
         keys.map(|keys| keys.iter().map(|key| usize::from(key.has_expired())).collect())
             .collect::<Vec<Vec<_>>>()
@@ -441,8 +441,8 @@ fn a_deleted_counter_is_queued_again_when_more_of_it_is_reset() {
     }
     assert_eq!(add(&before_the_crash, b"k", 2, START_MS), Ok(7));
     assert!(delete(&a, b"k") && delete(&before_the_crash, b"k"));
-    assert_eq!(a.close_gc_epoch(START_MS).1.len(), 1);
+    assert_eq!(a.close_gc_cycle(START_MS).1.len(), 1);
     let state = before_the_crash.states().get(0, b"k").expect("a tombstone");
     a.merge_delta(0, b"k", &state, START_MS);
-    assert_eq!(a.close_gc_epoch(START_MS).1.len(), 1);
+    assert_eq!(a.close_gc_cycle(START_MS).1.len(), 1);
 }

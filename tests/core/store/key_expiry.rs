@@ -236,7 +236,7 @@ fn an_update_that_loses_to_a_set_leaves_its_deadline_alone() {
 }
 
 #[test]
-fn a_field_comes_back_if_the_clock_is_set_right_within_a_gc_epoch() {
+fn a_field_comes_back_if_the_clock_is_set_right_within_a_gc_cycle() {
     let mut mesh = Mesh::new();
     let deadline = MemberDeadline::Set(Some(DEADLINE_MS));
     _ = open(&mesh, 0).edit_hash(key(), Missing::Create, |it| it.set(b"f", b"v", deadline));
@@ -349,8 +349,8 @@ fn a_field_that_has_expired_on_one_clock_only_comes_back() {
     mesh.spread();
     let (node, ahead_ms) = (&mesh.nodes[2], START_MS + 7_200_000);
     assert!(node.expire_all(ahead_ms));
-    let (gc_epoch, keys) = node.close_gc_epoch(ahead_ms);
-    node.collect(&keys, gc_epoch, START_MS, ahead_ms);
+    let (gc_cycle, keys) = node.close_gc_cycle(ahead_ms);
+    node.collect(&keys, gc_cycle, START_MS, ahead_ms);
     mesh.spread();
     assert_eq!(deadlines(&mesh), [Some(None), Some(None), None]);
     mesh.collect(&[true; 3]);

@@ -5,7 +5,7 @@ use crate::support::mesh::{Mesh, START_MS};
 use headcount_base::{Replica, Stamp, Tag};
 use headcount_crdt::wire::{Decoder, Encoder};
 use headcount_crdt::{
-    Collection, Dropped, Due, EntryId, Field, Fold, FoldStep, GcEpoch, MemberDeadline,
+    Collection, Dropped, Due, EntryId, Field, Fold, FoldStep, GcCycle, MemberDeadline,
     RetiredWriters, Score, Tombstones, Value, Write, put_fields,
 };
 use headcount_store::{FoldScan, KeyRef, Keys, Missing, Mode};
@@ -187,7 +187,7 @@ fn the_table_is_collected_at_once_and_so_is_it_by_a_replay() {
     let mut state = mesh.nodes[0].states().get(0, b"large").expect("tombstones");
     let (mut replayed, mut record) = (state.clone(), Encoder::new(Stamp::at_ms(START_MS)));
     assert!(state.collect_tables(START_MS, Due::NOTHING, |_| true).is_empty());
-    state.collect_tables(START_MS, GcEpoch(u32::MAX).into(), |_| true).encode(&mut record);
+    state.collect_tables(START_MS, GcCycle(u32::MAX).into(), |_| true).encode(&mut record);
     let record = record.finish();
     let read = |bytes| Dropped::decode(&mut Decoder::new(bytes)?);
     assert!((0..record.len()).all(|len| read(&record[..len]).is_err()));

@@ -149,7 +149,7 @@ fn nothing_is_left_of_a_limit_once_all_has_ended() {
     assert_eq!((node.loader().entries(0), node.collector().tombstones_waiting()), (100, 0));
     node.expirer().expire(START_MS + PERIOD_MS, 10_000);
     assert_eq!((node.loader().entries(0), node.collector().tombstones_waiting()), (0, 0));
-    assert!(node.close_gc_epoch(START_MS + PERIOD_MS).1.is_empty(), "nobody has to confirm it");
+    assert!(node.close_gc_cycle(START_MS + PERIOD_MS).1.is_empty(), "nobody has to confirm it");
 }
 
 /// A busy limit has an amount for each 64th of its period, and large amounts take more bytes.

@@ -252,8 +252,8 @@ impl Reading {
             if self.seal_after == Some(nth) {
                 for keyspace in [&loaded, &merged] {
                     keyspace.expirer().expire(now_ms, 10_000);
-                    let (gc_epoch, keys) = keyspace.close_gc_epoch(now_ms);
-                    keyspace.mark_listed(&keys, gc_epoch, now_ms);
+                    let (gc_cycle, keys) = keyspace.close_gc_cycle(now_ms);
+                    keyspace.mark_listed(&keys, gc_cycle, now_ms);
                 }
             }
         }
@@ -304,7 +304,7 @@ impl Reading {
         now_ms += 200;
         let [drained, expected] = both.map(|keyspace| {
             keyspace.expirer().expire(now_ms, 10_000);
-            let (_, keys) = keyspace.close_gc_epoch(now_ms);
+            let (_, keys) = keyspace.close_gc_cycle(now_ms);
             keyspace
                 .collector()
                 .drop_stable(&keyspace.collector().expired_keys(&keys, None), now_ms);

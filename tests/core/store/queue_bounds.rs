@@ -20,7 +20,7 @@ fn open(mesh: &Mesh, node: usize) -> Keys<'_> {
 }
 
 /// Has node 0 add and node 1 remove, while node 2 is away with the first elements. Then node 2
-/// gets nothing but the whole state. `per_epoch` rounds run in one GC epoch.
+/// gets nothing but the whole state. `per_epoch` rounds run in one GC cycle.
 fn pass_through(mesh: &mut Mesh, per_epoch: u64, round: impl Fn(&Mesh, u64)) {
     for number in 1..=ROUNDS {
         mesh.now_ms += 1;
@@ -35,7 +35,7 @@ fn pass_through(mesh: &mut Mesh, per_epoch: u64, round: impl Fn(&Mesh, u64)) {
             }
         }
         if number % per_epoch == 0 {
-            mesh.nodes.iter().for_each(|node| drop(node.close_gc_epoch(mesh.now_ms)));
+            mesh.nodes.iter().for_each(|node| drop(node.close_gc_cycle(mesh.now_ms)));
         }
     }
     for node in 0..2 {

@@ -129,7 +129,7 @@ fn expired_keys_are_noted_while_a_script_waits() {
             std::thread::yield_now();
         }
         assert!(keyspace.expire_all(START_MS + 10));
-        assert_eq!(keyspace.close_gc_epoch(START_MS + 10).1.len(), 1);
+        assert_eq!(keyspace.close_gc_cycle(START_MS + 10).1.len(), 1);
     });
 }
 

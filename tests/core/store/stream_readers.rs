@@ -3,7 +3,7 @@
 
 use crate::support::drains::Drains;
 use crate::support::mesh::Mesh;
-use headcount_crdt::{GcEpoch, GroupProgress, Key, PartName, Stream, put_fields};
+use headcount_crdt::{GcCycle, GroupProgress, Key, PartName, Stream, put_fields};
 use headcount_store::{EntryId, KeyRef, Missing, Mode, StreamEdit};
 use proptest::prelude::*;
 use proptest::sample::Index;
@@ -254,7 +254,7 @@ fn a_group_waits_for_entries_that_its_node_has_missed() {
     let [(_, first), (_, second)] = &inbox[inbox.len() - 2..] else { panic!("two deltas") };
     world.merge(1, second);
     let deliverable = |world: &World, now: u32| {
-        world.look(1, |it| it.group(GROUP).expect("a group").deliverable(GcEpoch(now)).count())
+        world.look(1, |it| it.group(GROUP).expect("a group").deliverable(GcCycle(now)).count())
     };
     assert_eq!(deliverable(&world, 1), 0);
     assert_eq!(deliverable(&world, 100), 1, "the missed entry may be lost for good");

@@ -1,24 +1,24 @@
 //! Takes each step of garbage collection at once, as an engine does in several ticks.
 
-use headcount_crdt::GcEpoch;
+use headcount_crdt::GcCycle;
 use headcount_store::{CollectionStep, ConfirmedGarbage, ExpiredKey, Keyspace, ListedKey};
 
 pub trait Collecting {
     /// Returns false if expiry is paused.
     fn expire_all(&self, now_ms: u64) -> bool;
 
-    fn close_gc_epoch(&self, now_ms: u64) -> (GcEpoch, Vec<ListedKey>);
+    fn close_gc_cycle(&self, now_ms: u64) -> (GcCycle, Vec<ListedKey>);
 
     /// Returns the keys with expired incarnations.
     fn collect(
         &self,
         keys: &[ListedKey],
-        upto: GcEpoch,
+        upto: GcCycle,
         passed_ms: u64,
         now_ms: u64,
     ) -> Vec<ExpiredKey>;
 
-    fn mark_listed(&self, keys: &[ListedKey], gc_epoch: GcEpoch, now_ms: u64);
+    fn mark_listed(&self, keys: &[ListedKey], gc_cycle: GcCycle, now_ms: u64);
 }
 
 impl Collecting for Keyspace {
@@ -26,17 +26,17 @@ impl Collecting for Keyspace {
         self.expirer().expire_step(now_ms, usize::MAX).is_some()
     }
 
-    fn close_gc_epoch(&self, now_ms: u64) -> (GcEpoch, Vec<ListedKey>) {
-        let (mut ended, mut keys) = (self.collector().end_gc_epoch(now_ms), Vec::new());
+    fn close_gc_cycle(&self, now_ms: u64) -> (GcCycle, Vec<ListedKey>) {
+        let (mut ended, mut keys) = (self.collector().end_gc_cycle(now_ms), Vec::new());
         while self.collector().list_next(&mut ended, &mut keys) {}
         keys.dedup();
-        (ended.gc_epoch, keys)
+        (ended.gc_cycle, keys)
     }
 
     fn collect(
         &self,
         keys: &[ListedKey],
-        upto: GcEpoch,
+        upto: GcCycle,
         passed_ms: u64,
         now_ms: u64,
     ) -> Vec<ExpiredKey> {
@@ -48,7 +48,7 @@ impl Collecting for Keyspace {
         self.collector().expired_keys(keys, None)
     }
 
-    fn mark_listed(&self, keys: &[ListedKey], gc_epoch: GcEpoch, now_ms: u64) {
-        self.collector().mark_stable(&self.collector().expired_keys(keys, None), gc_epoch, now_ms);
+    fn mark_listed(&self, keys: &[ListedKey], gc_cycle: GcCycle, now_ms: u64) {
+        self.collector().mark_stable(&self.collector().expired_keys(keys, None), gc_cycle, now_ms);
     }
 }

@@ -79,14 +79,14 @@ impl Mesh {
         self.spread();
         self.reclaim();
         let closed: Vec<_> =
-            self.nodes.iter().map(|node| node.close_gc_epoch(self.now_ms)).collect();
-        for (node, (gc_epoch, keys)) in self.nodes.iter().zip(&closed) {
-            node.mark_listed(keys, *gc_epoch, self.now_ms);
+            self.nodes.iter().map(|node| node.close_gc_cycle(self.now_ms)).collect();
+        for (node, (gc_cycle, keys)) in self.nodes.iter().zip(&closed) {
+            node.mark_listed(keys, *gc_cycle, self.now_ms);
         }
-        for ((node, (gc_epoch, keys)), _) in
+        for ((node, (gc_cycle, keys)), _) in
             self.nodes.iter().zip(&closed).zip(collecting).filter(|(_, collects)| **collects)
         {
-            let ended = node.collect(keys, *gc_epoch, self.now_ms, self.now_ms);
+            let ended = node.collect(keys, *gc_cycle, self.now_ms, self.now_ms);
             node.collector().drop_stable(&ended, self.now_ms);
         }
     }

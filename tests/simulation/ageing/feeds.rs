@@ -20,12 +20,12 @@ pub fn add(keys: &mut Keys<'_>, key: KeyRef<'_>) -> EntryId {
 
 /// Delivers all new entries, and then deletes all but the last `kept` delivered ones.
 pub fn consume(keys: &mut Keys<'_>, key: KeyRef<'_>, kept: usize) -> Vec<EntryId> {
-    let (gap_epoch, seen_ms) = (keys.gap_epoch(), keys.now_ms());
+    let (gap_cycle, seen_ms) = (keys.gap_cycle(), keys.now_ms());
     let read = keys.edit_stream(key, Missing::Skip, |stream| {
         let view = stream.view();
         let mut group = view.all().group(GROUP)?;
         let new: Vec<_> =
-            group.deliverable(gap_epoch).map(|it| (it.id(), it.tag().replica)).collect();
+            group.deliverable(gap_cycle).map(|it| (it.id(), it.tag().replica)).collect();
         group.deliver(new.iter().copied());
         let (progress, node) = (group.progress, stream.write.replica().node);
         stream.put(PartName::Progress { group: GROUP, node }, &progress.to_body());

@@ -27,7 +27,7 @@ fn add_entry(run: &mut Run) {
 fn entries(run: &mut Run) -> (usize, usize) {
     let counts = run.cluster.with_key(VICTIM, "usage", |keys, key| {
         let stream = keys.stream(key).ok()??;
-        Some((stream.length(), stream.all().group(GROUP)?.deliverable(keys.gap_epoch()).count()))
+        Some((stream.length(), stream.all().group(GROUP)?.deliverable(keys.gap_cycle()).count()))
     });
     counts.flatten().expect("a stream with a group")
 }

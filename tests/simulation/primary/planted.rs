@@ -74,7 +74,7 @@ fn a_confirmation_before_the_sync_is_found() {
 #[test]
 fn stamps_below_those_of_the_old_primary_are_found() {
     let steps = [&[On(0, SetClock(400))][..], &after(0, Isolate(Reset), 100)];
-    assert_found(Bug::StampsNotFenced, Profile::Durable, &steps);
+    assert_found(Bug::StampsBelowOldCeiling, Profile::Durable, &steps);
 }
 
 #[test]

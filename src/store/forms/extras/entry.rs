@@ -1,10 +1,10 @@
-//! Reads and writes the deadline, the id and the GC epochs of an entry.
+//! Reads and writes the deadline, the id and the GC cycles of an entry.
 
 use super::super::entry::{Entry, NEVER_EXPIRES};
 use super::super::flags::SHARES_STRING_STAMP;
 use super::super::smallest_form::named_writer;
 use super::super::state::State;
-use super::{CompactId, DeadlineWriter, Extras, StampedDeadline, StateStorage, TombstoneEpochs};
+use super::{CompactId, DeadlineWriter, Extras, StampedDeadline, StateStorage, TombstoneCycles};
 use headcount_base::{Replica, Stamp, Tag};
 use headcount_crdt::DeadlineRegister;
 
@@ -141,27 +141,27 @@ impl Entry {
         }
     }
 
-    /// The GC epoch in which the key was last queued for garbage collection. It is 0 for a key
+    /// The GC cycle in which the key was last queued for garbage collection. It is 0 for a key
     /// that has not changed since its only deletion or expiry.
     pub(crate) fn noted(&self) -> u32 {
-        self.state.epochs().noted
+        self.state.cycles().noted
     }
 
-    pub(crate) fn set_noted(&mut self, gc_epoch: u32) {
-        self.state.change(|extras| extras.tombstones.noted = gc_epoch);
+    pub(crate) fn set_noted(&mut self, gc_cycle: u32) {
+        self.state.change(|extras| extras.tombstones.noted = gc_cycle);
     }
 
-    /// The GC epoch of the key's latest tombstone, not counting the tombstones of members.
+    /// The GC cycle of the key's latest tombstone, not counting the tombstones of members.
     pub(crate) fn renewed(&self) -> u32 {
-        self.state.epochs().renewed
+        self.state.cycles().renewed
     }
 
-    /// Frees the room of the GC epochs, which an entry without tombstones does not need.
-    pub(crate) fn clear_gc_epochs(&mut self) {
-        self.state.change(|extras| extras.tombstones = TombstoneEpochs::default());
+    /// Frees the room of the GC cycles, which an entry without tombstones does not need.
+    pub(crate) fn clear_gc_cycles(&mut self) {
+        self.state.change(|extras| extras.tombstones = TombstoneCycles::default());
     }
 
-    pub(crate) fn set_renewed(&mut self, gc_epoch: u32) {
-        self.state.change(|extras| extras.tombstones.renewed = gc_epoch);
+    pub(crate) fn set_renewed(&mut self, gc_cycle: u32) {
+        self.state.change(|extras| extras.tombstones.renewed = gc_cycle);
     }
 }

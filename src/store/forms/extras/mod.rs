@@ -18,7 +18,7 @@ use std::ops::Deref;
 struct Extras {
     deadline: StampedDeadline,
     deadline_writer: DeadlineWriter,
-    tombstones: TombstoneEpochs,
+    tombstones: TombstoneCycles,
     id: CompactId,
 }
 
@@ -60,9 +60,9 @@ struct StampedDeadline {
     stamp: Stamp,
 }
 
-/// The GC epochs of an entry's tombstones: see `Entry::noted` and `Entry::renewed`.
+/// The GC cycles of an entry's tombstones: see `Entry::noted` and `Entry::renewed`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct TombstoneEpochs {
+struct TombstoneCycles {
     noted: u32,
     renewed: u32,
 }
@@ -220,7 +220,7 @@ impl StateAndExtras {
     fn put(&mut self, extras: Extras, mut state: State) {
         let mut rest = extras;
         if let State::String(string) = &mut state {
-            let is_inline = extras.tombstones == TombstoneEpochs::default()
+            let is_inline = extras.tombstones == TombstoneCycles::default()
                 && extras.id == CompactId::default()
                 && self.superseded().is_none();
             let stored = if is_inline { std::mem::take(&mut rest) } else { Extras::default() };
@@ -264,7 +264,7 @@ impl StateAndExtras {
         }
     }
 
-    fn epochs(&self) -> TombstoneEpochs {
+    fn cycles(&self) -> TombstoneCycles {
         self.rare_extras().map(|extras| extras.tombstones).unwrap_or_default()
     }
 

@@ -5,7 +5,7 @@ use crate::crdt::laws::cluster::START_MS;
 use headcount_base::{Replica, Stamp, Tag};
 use headcount_crdt::hll;
 use headcount_crdt::wire::Encoder;
-use headcount_crdt::{Deadline, GcEpoch, Key, Tombstones, Write};
+use headcount_crdt::{Deadline, GcCycle, Key, Tombstones, Write};
 
 const NOW_MS: u64 = START_MS + 1_000_000;
 
@@ -27,7 +27,7 @@ fn merged(keys: &[&Key]) -> Key {
 
 /// Makes all overlay cells stable and drops all tombstones, as when all nodes have confirmed them.
 fn collect_all(key: &mut Key) {
-    key.collect(NOW_MS, GcEpoch(0), |_| true, &[]);
+    key.collect(NOW_MS, GcCycle(0), |_| true, &[]);
     assert!(!key.has_member_tombstones());
 }
 
@@ -105,7 +105,7 @@ fn a_second_deletion_removes_the_stable_cell_that_the_first_has_missed() {
     first.delete(&write(11, 1));
     let unstable = merged(&[&first, &earlier]);
     let mut stable = unstable.clone();
-    stable.collect(NOW_MS, GcEpoch(0), |_| false, &[]);
+    stable.collect(NOW_MS, GcCycle(0), |_| false, &[]);
     for mut second in [unstable, stable.clone(), written] {
         second.delete(&write(12, 3));
         assert_eq!(string(&merged(&[&stable, &second])), None);
@@ -132,7 +132,7 @@ fn a_cell_that_a_deletion_missed_stays_until_the_next_deletion() {
     assert_eq!(string(&c), left);
 
     let fresh = c.clone();
-    c.collect(NOW_MS, GcEpoch(0), |_| false, &[]);
+    c.collect(NOW_MS, GcCycle(0), |_| false, &[]);
     assert_eq!(
         string(&merged(&[&c, &Key::default()])),
         left,
@@ -147,11 +147,11 @@ fn a_cell_that_a_deletion_missed_stays_until_the_next_deletion() {
 
     // Tombstones are collected both after the remaining cell became stable and before it did.
     let mut late = Key::default();
-    late.merge(&fresh, Tombstones::Keep(GcEpoch(1)));
+    late.merge(&fresh, Tombstones::Keep(GcCycle(1)));
     for mut left in [c, late] {
-        left.collect(NOW_MS, GcEpoch(0), |_| true, &[]);
+        left.collect(NOW_MS, GcCycle(0), |_| true, &[]);
         let mut others = [fresh.clone(), left.clone()];
-        others[0].collect(NOW_MS, GcEpoch(0), |_| true, &[]);
+        others[0].collect(NOW_MS, GcCycle(0), |_| true, &[]);
         left.delete(&write(20, 3));
         let deletion = left.take_delta(Replica { node: 3, epoch: 1 });
         for other in &mut others {

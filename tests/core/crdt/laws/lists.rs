@@ -264,7 +264,7 @@ fn a_queue_holds_no_more_than_what_is_in_it() {
             continue;
         }
         let list = &mut cluster.nodes[0].state.list;
-        list.collect(headcount_crdt::GcEpoch(u32::MAX), true);
+        list.collect(headcount_crdt::GcCycle(u32::MAX), true);
         assert!(list.heap_bytes() < 4096, "{} bytes", list.heap_bytes());
     }
 }

@@ -6,7 +6,7 @@ use headcount_base::clock::Clock;
 use headcount_base::{Replica, Stamp, Tag};
 use headcount_crdt::hll;
 use headcount_crdt::wire::{Decoder, Encoder};
-use headcount_crdt::{Deadline, GcEpoch, Key, Tombstones, Write};
+use headcount_crdt::{Deadline, GcCycle, Key, Tombstones, Write};
 use proptest::prelude::*;
 use std::collections::BTreeSet;
 
@@ -109,10 +109,10 @@ impl View {
     }
 }
 
-/// A closed GC epoch, and how many batches of each node the others must have before it can be
+/// A closed GC cycle, and how many batches of each node the others must have before it can be
 /// collected.
 struct Closed {
-    gc_epoch: u32,
+    gc_cycle: u32,
     held: [usize; NODES],
 }
 
@@ -128,7 +128,7 @@ struct Node {
     got: [usize; NODES],
     /// The version vector that every other node is known to have, by the headers of its batches.
     confirmed: [[usize; NODES]; NODES],
-    gc_epoch: u32,
+    gc_cycle: u32,
     closed: Vec<Closed>,
     mark: u64,
     renewed: u32,
@@ -178,7 +178,7 @@ impl World {
         let at = &mut self.nodes[node];
         let view = self.history.view(&at.seen);
         let tag = Tag::new(at.clock.stamp(now_ms), replica(node));
-        let tombstones = Tombstones::Keep(GcEpoch(at.gc_epoch));
+        let tombstones = Tombstones::Keep(GcCycle(at.gc_cycle));
         let write = Write::new(now_ms, tag, tombstones);
         // A string is sent whole, so a SET may have come with a third node's batch.
         let shown = at.key.incarnations().first().map(|it| it.counter().base().tag());
@@ -246,7 +246,7 @@ impl World {
     }
 
     fn close(&mut self, node: usize) {
-        // Draining first puts everything that this GC epoch deleted into a batch.
+        // Draining first puts everything that this GC cycle deleted into a batch.
         self.drain(node);
         // A pulled state may include writes that its sender has yet to drain, so the next batch of
         // each node is needed as well.
@@ -254,11 +254,11 @@ impl World {
         let at = &mut self.nodes[node];
         let own = at.stream.len();
         let held = std::array::from_fn(|of| if of == node { own } else { about[of] });
-        at.closed.push(Closed { gc_epoch: at.gc_epoch, held });
-        at.gc_epoch += 1;
+        at.closed.push(Closed { gc_cycle: at.gc_cycle, held });
+        at.gc_cycle += 1;
     }
 
-    /// Collects the GC epochs that are causally stable: every node has reported, behind its earlier
+    /// Collects the GC cycles that are causally stable: every node has reported, behind its earlier
     /// batches, that it has them.
     fn collect(&mut self, node: usize) {
         let at = &mut self.nodes[node];
@@ -270,13 +270,13 @@ impl World {
             holds(&mine) && others.clone().all(|other| holds(&at.confirmed[other]))
         };
         let Some(upto) =
-            at.closed.iter().filter(|closed| is_held(closed)).map(|c| c.gc_epoch).max()
+            at.closed.iter().filter(|closed| is_held(closed)).map(|c| c.gc_cycle).max()
         else {
             return;
         };
-        at.closed.retain(|closed| closed.gc_epoch > upto);
+        at.closed.retain(|closed| closed.gc_cycle > upto);
         let before = at.key.fingerprint(b"k", NOW_MS);
-        at.key.collect(self.now_ms, GcEpoch(upto), |_| at.renewed <= upto, &[]);
+        at.key.collect(self.now_ms, GcCycle(upto), |_| at.renewed <= upto, &[]);
         assert_eq!(at.key.fingerprint(b"k", NOW_MS), before, "collecting changes nothing to see");
         at.note();
     }
@@ -307,14 +307,14 @@ impl World {
 impl Node {
     fn merge(&mut self, theirs: &Key) {
         self.clock.observe(theirs.max_stamp());
-        assert!(self.key.merge(theirs, Tombstones::Keep(GcEpoch(self.gc_epoch))));
+        assert!(self.key.merge(theirs, Tombstones::Keep(GcCycle(self.gc_cycle))));
         self.note();
     }
 
     fn note(&mut self) {
         let mark = self.key.tombstones_hash(NOW_MS);
         if mark != 0 && mark != self.mark {
-            self.renewed = self.gc_epoch;
+            self.renewed = self.gc_cycle;
         }
         self.mark = mark;
     }

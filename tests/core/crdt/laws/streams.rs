@@ -7,7 +7,7 @@ use headcount_base::clock::Clock;
 use headcount_base::{Replica, Stamp, Tag};
 use headcount_crdt::wire::{Decoder, Encoder};
 use headcount_crdt::{
-    Counter, CounterCell, DeadlineRegister, Field, FloatCell, GcEpoch, Hash, Incarnation, Key,
+    Counter, CounterCell, DeadlineRegister, Field, FloatCell, GcCycle, Hash, Incarnation, Key,
     Kind, List, MemberDeadline, Members, Overlay, Score, Set, SortedSet, Tombstones, Write,
 };
 use proptest::prelude::*;
@@ -342,7 +342,7 @@ proptest! {
                 let clean = (!key.has_tombstones(now_ms)).then(|| key.clone());
                 let ended: Vec<_> = key.incarnations().iter().map(|incarnation| incarnation.deadline().tag()).collect();
                 let ended = if whole { &ended[..] } else { &[] };
-                key.collect(now_ms, GcEpoch(upto), |_| whole, ended);
+                key.collect(now_ms, GcCycle(upto), |_| whole, ended);
                 prop_assert!(clean.is_none_or(|clean| key == clean));
                 prop_assert_eq!((living(&key, now_ms), fingerprint(&key, now_ms)), before);
                 prop_assert!(!(whole && key.has_tombstones(now_ms)), "{:?}", key);
@@ -364,10 +364,10 @@ fn told(key: &Key, kind: u8) -> Key {
     }
 }
 
-fn write(ms: u64, node: u32, gc_epoch: u32) -> Write {
+fn write(ms: u64, node: u32, gc_cycle: u32) -> Write {
     let now_ms = START_MS + ms;
     let tag = Tag::new(Stamp::at_ms(now_ms), Replica { node, epoch: 1 });
-    Write::new(now_ms, tag, Tombstones::Keep(GcEpoch(gc_epoch)))
+    Write::new(now_ms, tag, Tombstones::Keep(GcCycle(gc_cycle)))
 }
 
 #[test]
@@ -379,10 +379,10 @@ fn graves_of_a_later_generation_stay() {
     let live = key.clone();
     key.remove(&write(1, 1, 5), b"x");
     key.remove(&write(2, 1, 6), b"y");
-    // Merging the same tombstones again does not move them to a later GC epoch.
+    // Merging the same tombstones again does not move them to a later GC cycle.
     let known = key.clone();
-    key.merge(&known, Tombstones::Keep(GcEpoch(9)));
-    key.collect(START_MS + 10, GcEpoch(5), |_| false, &[]);
+    key.merge(&known, Tombstones::Keep(GcCycle(9)));
+    key.collect(START_MS + 10, GcCycle(5), |_| false, &[]);
     let is_in = |key: &Key, name: &[u8]| {
         let mut key = key.clone();
         key.merge(&live, Tombstones::KEEP);
@@ -390,7 +390,7 @@ fn graves_of_a_later_generation_stay() {
     };
     assert!(is_in(&key, b"x"), "its grave is gone, so an old state brings it back");
     assert!(!is_in(&key, b"y"));
-    key.collect(START_MS + 10, GcEpoch(6), |_| false, &[]);
+    key.collect(START_MS + 10, GcCycle(6), |_| false, &[]);
     assert!(!key.has_tombstones(START_MS + 10));
     assert!(is_in(&key, b"z"));
 }
@@ -402,12 +402,12 @@ fn reset_state_stays_until_the_whole_key_is_confirmed() {
     let old = key.clone();
     key.delete(&write(1, 1, 0));
     key.add(&write(2, 2, 0), 7);
-    key.collect(START_MS + 10, GcEpoch(u32::MAX), |_| false, &[]);
+    key.collect(START_MS + 10, GcCycle(u32::MAX), |_| false, &[]);
     assert!(key.has_tombstones(START_MS + 10));
     let mut told = key.clone();
     told.merge(&old, Tombstones::KEEP);
     assert_eq!(told, key);
-    key.collect(START_MS + 10, GcEpoch(0), |_| true, &[]);
+    key.collect(START_MS + 10, GcCycle(0), |_| true, &[]);
     assert!(!key.has_tombstones(START_MS + 10));
     assert_eq!(key.incarnations()[0].counter().cells().len(), 1);
 }
@@ -423,7 +423,7 @@ fn what_is_past_stays_until_it_is_said_to_have_ended() {
         key.incarnations().iter().map(|incarnation| incarnation.deadline().tag()).collect();
     let incarnations = |ms, ended: &[Tag]| {
         let mut key = key.clone();
-        key.collect(START_MS + ms, GcEpoch(0), |_| true, ended);
+        key.collect(START_MS + ms, GcCycle(0), |_| true, ended);
         key.incarnations().len()
     };
     assert_eq!(
@@ -447,7 +447,7 @@ fn members_do_not_keep_the_dead_words_of_every_epoch() {
     key.insert(&write(20, 5, 0), b"x", MemberDeadline::Keep);
     assert!(key.has_tombstones(START_MS + 30));
     let before = fingerprint(&key, START_MS + 30);
-    key.collect(START_MS + 30, GcEpoch(0), |_| true, &[]);
+    key.collect(START_MS + 30, GcCycle(0), |_| true, &[]);
     assert!(!key.has_tombstones(START_MS + 30));
     assert_eq!(fingerprint(&key, START_MS + 30), before);
     let mut never_removed = Key::default();

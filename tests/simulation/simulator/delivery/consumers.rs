@@ -19,7 +19,7 @@ impl Deliveries {
         history: &History,
         origin: Origin,
     ) -> Result<bool, String> {
-        let (count, now) = (turn.random.between(1, 4) as usize, turn.keys.gap_epoch());
+        let (count, now) = (turn.random.between(1, 4) as usize, turn.keys.gap_cycle());
         let numbers = edit(turn.keys, |stream| {
             if !stream.view().all().has_group(GROUP) {
                 stream.put(PartName::Group { group: GROUP }, &GroupProgress::default().to_body());

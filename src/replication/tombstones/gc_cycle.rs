@@ -1,6 +1,6 @@
-//! The steps in which the garbage of one GC epoch is collected.
+//! The steps in which the garbage of one GC cycle is collected.
 
-use super::closing::ListedGcEpoch;
+use super::closing::ListedGcCycle;
 use super::collected::GcRecord;
 use super::collector::{CollectorStep, Confirmations};
 use crate::caller::Now;
@@ -8,7 +8,7 @@ use crate::wire::VersionVector;
 use crate::wire::message::VersionReport;
 use crate::wire::vector::{covers, join};
 use headcount_base::{MonoMs, assert_rule};
-use headcount_crdt::{Due, GcEpoch};
+use headcount_crdt::{Due, GcCycle};
 use headcount_store::{
     CHUNK_KEYS, CollectionStep, ConfirmedBySide, ConfirmedGarbage, ExpiredKey, Keyspace, ListedKey,
     OldNames,
@@ -16,10 +16,10 @@ use headcount_store::{
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
-/// Some of the keys with tombstones of one GC epoch, shared with anti-entropy rounds.
+/// Some of the keys with tombstones of one GC cycle, shared with anti-entropy rounds.
 pub(crate) type SharedTombstones = Arc<[ListedKey]>;
 
-/// How far the collection of a GC epoch has come.
+/// How far the collection of a GC cycle has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum GcPhase {
     /// The keys wait until all members have confirmed the deletions.
@@ -30,7 +30,7 @@ pub(super) enum GcPhase {
     Stable,
 }
 
-/// What is known of some garbage, in whichever GC epoch it is listed.
+/// What is known of some garbage, in whichever GC cycle it is listed.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct GarbageMarks {
     /// When the oldest of it was first listed.
@@ -46,16 +46,16 @@ impl GarbageMarks {
     }
 }
 
-/// A closed GC epoch, with the keys in which something is left to collect.
+/// A closed GC cycle, with the keys in which something is left to collect.
 #[derive(Debug)]
-pub(super) struct ClosedGcEpoch {
-    pub(super) gc_epoch: GcEpoch,
+pub(super) struct ClosedGcCycle {
+    pub(super) gc_cycle: GcCycle,
     pub(super) may: VersionVector,
-    /// What this node held when the epoch was closed. It cannot declare incarnations of later
+    /// What this node held when the cycle was closed. It cannot declare incarnations of later
     /// batches causally stable.
     pub(super) holds: VersionVector,
     pub(super) closed: Now,
-    /// Whether everything that had expired when the GC epoch was closed is recorded in it or in an
+    /// Whether everything that had expired when the GC cycle was closed is recorded in it or in an
     /// earlier one.
     pub(super) is_swept: bool,
     /// Whether it lists the garbage that an earlier fence has held.
@@ -68,7 +68,7 @@ pub(super) struct ClosedGcEpoch {
     position: (usize, Option<Due>),
     /// The keys that wait for the next phase.
     stepped: VecDeque<SharedTombstones>,
-    /// The lock numbers of the shards that list causally stable incarnations for this GC epoch.
+    /// The lock numbers of the shards that list causally stable incarnations for this GC cycle.
     stable_in: BTreeSet<u32>,
 }
 
@@ -83,14 +83,14 @@ pub(super) struct Pass<'a, C> {
     pub(super) steps: Vec<CollectorStep>,
 }
 
-impl ClosedGcEpoch {
+impl ClosedGcCycle {
     pub(super) fn new(
-        listed: ListedGcEpoch,
+        listed: ListedGcCycle,
         (holds, may): (&VersionVector, &VersionVector),
         marks: GarbageMarks,
-    ) -> ClosedGcEpoch {
-        ClosedGcEpoch {
-            gc_epoch: listed.ended.gc_epoch,
+    ) -> ClosedGcCycle {
+        ClosedGcCycle {
+            gc_cycle: listed.ended.gc_cycle,
             may: may.clone(),
             holds: listed.holds.unwrap_or_else(|| holds.clone()),
             closed: listed.at,
@@ -117,8 +117,8 @@ impl ClosedGcEpoch {
         self.chunks().next().is_none() && self.stable_in.is_empty()
     }
 
-    /// Takes over the keys of an earlier GC epoch. Both wait for their confirmation.
-    pub(super) fn absorb(&mut self, older: &ClosedGcEpoch) {
+    /// Takes over the keys of an earlier GC cycle. Both wait for their confirmation.
+    pub(super) fn absorb(&mut self, older: &ClosedGcCycle) {
         join(&mut self.may, &older.may);
         self.marks.join(older.marks);
         self.has_held |= older.has_held;
@@ -129,7 +129,7 @@ impl ClosedGcEpoch {
         self.restart_phase(keys.chunks(CHUNK_KEYS).map(Arc::from).collect());
     }
 
-    /// Brings back what has expired too early, if the clock was set back since the GC epoch.
+    /// Brings back what has expired too early, if the clock was set back since the GC cycle.
     pub(super) fn follow_clock(&mut self, keyspace: &Keyspace, now: Now) {
         if self.closed.wall_ms > now.wall_ms && self.phase != GcPhase::Stable {
             let restored = self
@@ -151,14 +151,14 @@ impl ClosedGcEpoch {
             members.reports().all(|it| it.is_some_and(|it| covers(&it.holds, &may))),
             "tombstones are dropped before every member has reported {may:?}"
         );
-        record.note(self.gc_epoch, &may);
+        record.note(self.gc_cycle, &may);
         let passed_ms = members.passed_ms().min(now.wall_ms).get();
         let side = old.map(|old| ConfirmedBySide {
             old,
             reviews_held: self.has_held,
             settles_registers: members.is_majority(),
         });
-        let confirmed = ConfirmedGarbage { upto: self.gc_epoch, passed_ms, side };
+        let confirmed = ConfirmedGarbage { upto: self.gc_cycle, passed_ms, side };
         let mut step = CollectionStep { budget, rest: self.position.1, dropped: Vec::new() };
         while let Some(chunk) = self.waiting.front().filter(|_| step.budget > 0) {
             if let Some(listings) = chunk[self.position.0..].chunk_by(ListedKey::is_same_key).next()
@@ -191,7 +191,7 @@ impl ClosedGcEpoch {
             let keys = self.take_expired(pass);
             self.stable_in.extend(keyspace.collector().mark_stable(
                 &keys,
-                self.gc_epoch,
+                self.gc_cycle,
                 now.wall_ms.get(),
             ));
             pass.steps.push(CollectorStep::Stable(keys));
@@ -230,7 +230,7 @@ impl ClosedGcEpoch {
 
     fn next_chunk(&mut self, keyspace: &Keyspace) -> Option<SharedTombstones> {
         while self.phase == GcPhase::Stable && self.waiting.is_empty() {
-            let keys = keyspace.collector().stable_keys(self.stable_in.pop_first()?, self.gc_epoch);
+            let keys = keyspace.collector().stable_keys(self.stable_in.pop_first()?, self.gc_cycle);
             // The shard removes them from a sorted list, which costs least at its end.
             self.waiting.extend(keys.rchunks(CHUNK_KEYS).map(Arc::from));
         }

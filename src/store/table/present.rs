@@ -9,7 +9,7 @@ use smallvec::SmallVec;
 /// The visible members of a key whose type has events. It has a part for each incarnation, because
 /// joining those would take time for each member.
 #[derive(Default)]
-pub(crate) struct Roster<'a>(SmallVec<[Part<'a>; 1]>);
+pub(crate) struct Present<'a>(SmallVec<[Part<'a>; 1]>);
 
 enum Part<'a> {
     Set(MembersView<'a, ()>),
@@ -28,14 +28,14 @@ macro_rules! with_view {
     };
 }
 
-impl<'a> Roster<'a> {
+impl<'a> Present<'a> {
     /// The members of an entry whose expired data has been purged.
-    pub(crate) fn of(entry: &'a Entry, now_ms: u64) -> Roster<'a> {
+    pub(crate) fn of(entry: &'a Entry, now_ms: u64) -> Present<'a> {
         match entry.kind(now_ms) {
-            Some(Kind::Set) => Roster::of_type(entry, now_ms, Part::Set),
-            Some(Kind::Hash) => Roster::of_type(entry, now_ms, Part::Hash),
-            Some(Kind::SortedSet) => Roster::of_type(entry, now_ms, Part::Sorted),
-            _ => Roster::default(),
+            Some(Kind::Set) => Present::of_type(entry, now_ms, Part::Set),
+            Some(Kind::Hash) => Present::of_type(entry, now_ms, Part::Hash),
+            Some(Kind::SortedSet) => Present::of_type(entry, now_ms, Part::Sorted),
+            _ => Present::default(),
         }
     }
 
@@ -43,12 +43,12 @@ impl<'a> Roster<'a> {
         entry: &'a Entry,
         now_ms: u64,
         part: impl Fn(MembersView<'a, V>) -> Part<'a>,
-    ) -> Roster<'a> {
+    ) -> Present<'a> {
         if let Some(members) = V::of(&entry.state) {
-            return Roster(SmallVec::from_buf([part(MembersView::of(members))]));
+            return Present(SmallVec::from_buf([part(MembersView::of(members))]));
         }
         let parts = entry.key().into_iter().flat_map(|key| key.members(now_ms));
-        Roster(parts.map(|members| part(MembersView::One(members))).collect())
+        Present(parts.map(|members| part(MembersView::One(members))).collect())
     }
 
     pub(crate) fn contains(&self, member: &[u8]) -> bool {
@@ -88,11 +88,11 @@ impl<'a> NotedKey<'a> {
         names: impl FnOnce(&mut dyn FnMut(&'a [u8])),
         now_ms: u64,
     ) -> BeforeMerge<'a> {
-        let (roster, mut named) = (Roster::of(entry, now_ms), SmallVec::new());
+        let (present, mut named) = (Present::of(entry, now_ms), SmallVec::new());
         if self.has_events {
-            names(&mut |name| named.push((name, roster.copies_of(name))));
+            names(&mut |name| named.push((name, present.copies_of(name))));
         }
-        BeforeMerge { noted: self, kind: entry.kind(now_ms), copies: roster.copies(), named }
+        BeforeMerge { noted: self, kind: entry.kind(now_ms), copies: present.copies(), named }
     }
 }
 
@@ -100,27 +100,27 @@ impl BeforeMerge<'_> {
     /// Notes what the merge has changed. Only named members can have been added, so the size tells
     /// whether any others were removed.
     pub(crate) fn note_changes(&self, entry: &Entry, now_ms: u64) {
-        let (noted, roster, kind) = (self.noted, Roster::of(entry, now_ms), entry.kind(now_ms));
+        let (noted, present, kind) = (self.noted, Present::of(entry, now_ms), entry.kind(now_ms));
         if noted.is_seen && is_planted!(EventsNotComparedAgain) {
             return;
         }
         let is_replaced = self.kind.zip(kind).is_some_and(|(old, new)| old != new);
-        if is_replaced || roster.0.is_empty() && kind.is_some_and(|kind| kind != Kind::String) {
+        if is_replaced || present.0.is_empty() && kind.is_some_and(|kind| kind != Kind::String) {
             return noted.note_whole();
         }
         let are_known = self.named.iter().all(|(_, copies)| *copies == 1);
-        if are_known && !noted.is_seen && roster.0.len() == 1 && roster.copies() == self.copies {
+        if are_known && !noted.is_seen && present.0.len() == 1 && present.copies() == self.copies {
             return;
         }
         let mut expected = self.copies;
         for (name, before) in &self.named {
-            let after = roster.copies_of(name);
+            let after = present.copies_of(name);
             expected = expected.wrapping_add(after).wrapping_sub(*before);
             if after != *before || noted.is_seen {
                 noted.note_member(name);
             }
         }
-        if roster.copies() != expected {
+        if present.copies() != expected {
             noted.note_whole();
         }
     }

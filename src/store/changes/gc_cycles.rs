@@ -1,37 +1,37 @@
-//! Lists the keys with tombstones by GC epoch, a period that the caller ends.
+//! Lists the keys with tombstones by GC cycle, a period that the caller ends.
 
 use super::collect::TombstoneCollector;
 use crate::forms::{Entry, HAS_TOMBSTONES, NEVER_EXPIRES};
 use crate::key::KeyRef;
-use crate::table::{Cause, Change, EntrySummary, EpochEnd, ListedKey, db_of};
+use crate::table::{Cause, Change, CycleEnd, EntrySummary, ListedKey, db_of};
 use headcount_base::hash::hash_name;
 use headcount_base::{Name, Replica, Tag};
-use headcount_crdt::{DeadlineRegister, GcEpoch, Key};
+use headcount_crdt::{DeadlineRegister, GcCycle, Key};
 use smallvec::SmallVec;
 
 /// Looking at so many entries takes about as long as listing one key.
 pub(super) const ENTRIES_PER_KEY: usize = 16;
 
-/// A GC epoch that has ended, with the keys that have yet to be listed.
+/// A GC cycle that has ended, with the keys that have yet to be listed.
 #[derive(Debug)]
-pub struct EndedGcEpoch {
-    pub gc_epoch: GcEpoch,
+pub struct EndedGcCycle {
+    pub gc_cycle: GcCycle,
     keys: std::iter::Flatten<std::vec::IntoIter<Vec<ListedKey>>>,
-    end: EpochEnd,
+    end: CycleEnd,
 }
 
 impl TombstoneCollector<'_> {
-    /// Ends the current GC epoch. A drain that follows the listing of its keys
+    /// Ends the current GC cycle. A drain that follows the listing of its keys
     /// reports all of their tombstones.
-    pub fn end_gc_epoch(self, now_ms: u64) -> EndedGcEpoch {
-        let (gc_epoch, keys, end) = self.keyspace.gc.end_epoch(now_ms);
-        EndedGcEpoch { gc_epoch, keys: keys.into_iter().flatten(), end }
+    pub fn end_gc_cycle(self, now_ms: u64) -> EndedGcCycle {
+        let (gc_cycle, keys, end) = self.keyspace.gc.end_cycle(now_ms);
+        EndedGcCycle { gc_cycle, keys: keys.into_iter().flatten(), end }
     }
 
-    /// Adds the next key of a GC epoch to `list`. Returns false if none is left.
-    pub fn list_next(self, ended: &mut EndedGcEpoch, list: &mut Vec<ListedKey>) -> bool {
+    /// Adds the next key of a GC cycle to `list`. Returns false if none is left.
+    pub fn list_next(self, ended: &mut EndedGcCycle, list: &mut Vec<ListedKey>) -> bool {
         let Some(listed) = ended.keys.next() else { return false };
-        let (EpochEnd { ended_ms, noted_ms, is_set_back }, me) = (ended.end, self.keyspace.me());
+        let (CycleEnd { ended_ms, noted_ms, is_set_back }, me) = (ended.end, self.keyspace.me());
         let start = list.len();
         for name in self.names_of(listed) {
             let key = listed.named(&name);
@@ -41,7 +41,7 @@ impl TombstoneCollector<'_> {
             let mut shard = self.keyspace.shard(self.keyspace.lock_of(key)).write();
             let Some(entry) = shard.find_mut(key.hash, key.name) else { continue };
             let expired = entry.newly_expired(me, ended_ms);
-            // What has expired after the caller had read the clock belongs to the next epoch.
+            // What has expired after the caller had read the clock belongs to the next cycle.
             if !is_set_back && noted_ms > ended_ms && entry.newly_expired(me, noted_ms) != expired {
                 self.keyspace.gc.note_time(noted_ms);
                 self.keyspace.gc.note_key(listed);
@@ -66,13 +66,13 @@ impl TombstoneCollector<'_> {
     }
 
     /// Records that the caller has discarded all lists. It has to finish
-    /// [`TombstoneCollector::relist`] before it ends the next GC epoch.
+    /// [`TombstoneCollector::relist`] before it ends the next GC cycle.
     pub fn discard_lists(self) {
         self.keyspace.gc.discard_list();
     }
 
     /// Takes a step of about `budget` keys towards noting all keys with tombstones in the current
-    /// GC epoch, if the lists were discarded. Returns whether that is done.
+    /// GC cycle, if the lists were discarded. Returns whether that is done.
     pub fn relist(self, mut budget: usize) -> bool {
         let Some(from) = self.keyspace.gc.unlisted_from() else { return true };
         let mut locks = self.keyspace.locks_in_use().filter(|lock| *lock >= from).peekable();
@@ -139,7 +139,7 @@ impl TombstoneCollector<'_> {
         }
     }
 
-    /// Whether any key waits for the current GC epoch to be closed.
+    /// Whether any key waits for the current GC cycle to be closed.
     pub fn has_noted_tombstones(self) -> bool {
         self.keyspace.gc.has_noted_keys()
     }
@@ -185,7 +185,7 @@ impl Entry {
         self.all_deadlines(me).filter(move |(_, it)| it.is_past(now_ms)).map(|(_, it)| it.tag())
     }
 
-    /// The deadline tags of the expired incarnations that the next GC epoch has to list.
+    /// The deadline tags of the expired incarnations that the next GC cycle has to list.
     fn newly_expired(&self, me: Replica, now_ms: u64) -> SmallVec<[Tag; 1]> {
         let all = self.deadlines(me).map(|(_, it)| it).chain(self.unlisted_deadlines());
         all.filter(|it| it.is_past(now_ms)).map(|it| it.tag()).collect()
