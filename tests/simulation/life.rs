@@ -10,8 +10,6 @@ pub mod clock;
 pub mod cluster;
 pub mod commands;
 mod instruments;
-pub mod network;
-pub mod process;
 
 use crate::simulator::runner::fix_hash_seed;
 use clock::Clock;

@@ -1,11 +1,11 @@
 //! The primary under faults: elections, forwarding and blocked clients, judged by the histories of
 //! ids, sessions, locks and queues.
 
+mod cluster;
 pub mod commands;
 mod forwarding;
 mod jobs;
 mod late_writes;
-mod machine;
 mod members;
 mod moves;
 #[cfg(debug_assertions)]
@@ -16,7 +16,6 @@ mod scenarios;
 mod schedules;
 mod traces;
 mod verdict;
-mod world;
 
 use schedules::Profile;
 

@@ -1,10 +1,9 @@
 //! Carries requests, replies and the verdicts on pops between machines. What follows a failure is
 //! decided by `replication::forwarding`, as in the server.
 
+use super::cluster::{Cluster, Way};
 use super::commands::{Command, number};
-use super::machine::State;
 use super::requests::{Caller, Outcome, Request, Stage};
-use super::world::{Way, World};
 use headcount_base::{MonoMs, NodeId};
 use headcount_replication::forwarding::{
     ChannelEnd, HOPS_MAX, Retries, RetryStep, SearchStep, Target, TargetSearch, TargetState,
@@ -12,7 +11,6 @@ use headcount_replication::forwarding::{
 };
 use headcount_replication::{Contact, PrimaryRoute, RosterEntry};
 use headcount_store::{PopSource, PoppedElement};
-use headcount_testkit::engines::Node;
 
 /// How long a node looks for a target.
 const SEARCH_MS: u64 = 8_000;
@@ -28,7 +26,7 @@ pub struct Hop {
 
 impl Hop {
     /// Whether the machine knows that its link has ended.
-    fn is_broken(&self, world: &World) -> bool {
+    fn is_broken(&self, world: &Cluster) -> bool {
         let peer = || world.roster(self.at.0)?.member(NodeId::new(self.to.0 as u32 + 1));
         let is_lost = || peer().is_none_or(|it| it.contact == Contact::Lost);
         let has_ended = match world.way(self.at.0, self.to.0) {
@@ -36,16 +34,16 @@ impl Hop {
             Way::Open => !world.runs(self.to) || is_lost(),
             Way::Silent => is_lost(),
         };
-        has_ended && world.runs(self.at) && world.machines[self.at.0].is_awake()
+        has_ended && world.runs(self.at) && world.is_awake(self.at.0)
     }
 }
 
 impl Request {
     /// Returns whether the machine that has the request can work on it now.
-    pub fn arrive(&mut self, world: &World) -> bool {
+    pub fn arrive(&mut self, world: &Cluster) -> bool {
         let has_arrived = world.now_ms >= self.arrives_ms
             && world.runs(self.at)
-            && world.machines[self.at.0].is_awake()
+            && world.is_awake(self.at.0)
             && self.from.is_none_or(|from| world.way(from, self.at.0) == Way::Open);
         if has_arrived && self.from.take().is_some() && matches!(self.stage, Stage::Returning(_)) {
             self.path.pop();
@@ -53,15 +51,16 @@ impl Request {
         has_arrived
     }
 
-    fn send_to(&mut self, world: &mut World, to: (usize, u32), pause_ms: u64) {
+    fn send_to(&mut self, world: &mut Cluster, to: (usize, u32), pause_ms: u64) {
         (self.from, self.at, self.search) = (Some(self.at.0), to, None);
-        self.arrives_ms = world.now_ms + pause_ms + world.random.between(1, world.delay_max_ms);
+        let delay_max_ms = world.delay_max_ms;
+        self.arrives_ms = world.now_ms + pause_ms + world.random.between(1, delay_max_ms);
     }
 
     /// Sends the request to a node, or goes on searching if there is none or no link to it.
     pub fn forward(
         &mut self,
-        world: &mut World,
+        world: &mut Cluster,
         target: Target,
         node: Option<NodeId>,
     ) -> Option<Stage> {
@@ -70,7 +69,7 @@ impl Request {
         let Some(pause_ms) = pause_before_hop_ms(hops, matches!(target, Target::Primary(_))) else {
             return refused;
         };
-        let to = node.map(|id| id.get() as usize - 1).map(|at| (at, world.machines[at].boots));
+        let to = node.map(|id| id.get() as usize - 1).map(|at| (at, world.servers[at].boots));
         let hop = to.map(|to| Hop { at: self.at, to, target, retries: self.retries });
         let Some(hop) = hop.filter(|hop| !hop.is_broken(world)) else {
             let search = self
@@ -91,7 +90,7 @@ impl Request {
     }
 
     /// Takes an outcome one machine closer to the client.
-    pub fn send_back(&mut self, world: &mut World, outcome: Option<Outcome>) -> Option<Stage> {
+    pub fn send_back(&mut self, world: &mut Cluster, outcome: Option<Outcome>) -> Option<Stage> {
         match (self.path.last(), outcome) {
             _ if self.caller != Caller::Client => self.end(world, Outcome::Closed),
             (Some(hop), _) => self.send_to(world, hop.at, 0),
@@ -104,29 +103,29 @@ impl Request {
         None
     }
 
-    pub fn end(&mut self, world: &mut World, outcome: Outcome) {
+    pub fn end(&mut self, world: &mut Cluster, outcome: Outcome) {
         self.give_verdict(world, outcome == Outcome::Closed);
         self.ended = Some((world.now_ms, outcome));
     }
 
-    fn give_verdict(&mut self, world: &mut World, is_missed: bool) {
+    fn give_verdict(&mut self, world: &mut Cluster, is_missed: bool) {
         let home = self.home();
         let is_known = self.caller == Caller::Client && world.runs(home);
         if let Some(ticket) = self.pop_ticket.take().filter(|_| is_known) {
             let (verdict, group) =
                 (Verdict { ticket, is_missed, hops: 0 }, world.group_of_keys(home.0));
-            world.machines[home.0].pops.queue(&group, verdict, MonoMs::new(world.now_ms));
+            let now_ms = MonoMs::new(world.now_ms);
+            world.servers[home.0].pops.queue(&group, verdict, now_ms);
         }
     }
 
     /// Has a machine whose link has ended decide about the request. Returns the copy beyond it.
-    pub fn notice_broken_link(&mut self, world: &World) -> Option<Request> {
+    pub fn notice_broken_link(&mut self, world: &Cluster) -> Option<Request> {
         let index = self.path.iter().position(|hop| hop.is_broken(world));
         let index = index.filter(|_| self.caller == Caller::Client)?;
         let mut orphan = self.clone();
         let Hop { at, to, target, mut retries } = self.path.drain(index..).next()?;
-        let has_stopped =
-            !world.runs(to) && matches!(world.machines[to.0].state, State::StopsAt(_));
+        let has_stopped = !world.runs(to) && world.nodes[to.0].stops_ms.is_some();
         let is_unread =
             has_stopped && self.at == to && self.from == Some(at.0) && self.executed.is_none();
         let end = if is_unread { ChannelEnd::Closed } else { ChannelEnd::Broken };
@@ -157,69 +156,66 @@ impl Request {
 }
 
 /// Sends a machine's verdicts, and returns the requests that undo its missed pops.
-pub fn settle_pops(world: &mut World, at: usize) -> Vec<Request> {
-    let (now_ms, machine) = (world.now_ms, &mut world.machines[at]);
-    let Some(role) = machine.awake().map(|node| node.engine.leadership.primary_role().clone())
+pub fn settle_pops(world: &mut Cluster, at: usize) -> Vec<Request> {
+    let (now_ms, mono_ms) = (world.now_ms, world.now(at).mono_ms);
+    let Some(role) = world.awake(at).map(|node| node.engine.leadership.primary_role().clone())
     else {
         return Vec::new();
     };
-    for group in machine.pops.groups() {
-        let node = match group == world.machines[at].group {
+    for group in world.servers[at].pops.groups() {
+        let node = match group == world.nodes[at].group {
             true => role.followed(),
             false => world.roster(at).and_then(|it| it.first_of(&group, RosterEntry::is_online)),
         };
-        let is_reached =
-            |to: &usize| world.way(at, *to) == Way::Open && world.machines[*to].is_awake();
+        let is_reached = |to: &usize| world.way(at, *to) == Way::Open && world.is_awake(*to);
         let Some(to) = node.map(|id| id.get() as usize - 1).filter(is_reached) else { continue };
-        let verdicts = world.machines[at].pops.verdicts(&group);
+        let verdicts = world.servers[at].pops.verdicts(&group);
         verdicts
             .iter()
-            .for_each(|it| world.machines[to].pops.receive(*it, &group, MonoMs::new(now_ms)));
-        world.machines[at].pops.confirm(&group, &verdicts);
+            .for_each(|it| world.servers[to].pops.receive(*it, &group, MonoMs::new(now_ms)));
+        world.servers[at].pops.confirm(&group, &verdicts);
     }
-    if matches!(
-        role.route(0, MonoMs::new(now_ms)),
-        PrimaryRoute::Forward(_) | PrimaryRoute::NoQuorum
-    ) {
-        world.machines[at].pops.lose_role();
+    if matches!(role.route(0, mono_ms), PrimaryRoute::Forward(_) | PrimaryRoute::NoQuorum) {
+        world.servers[at].pops.lose_role();
     }
-    let missed =
-        world.machines[at].pops.missed().into_iter().filter(|_| role.serves(MonoMs::new(now_ms)));
+    let missed = world.servers[at].pops.missed().into_iter().filter(|_| role.serves(mono_ms));
     let undo = |ticket| {
-        let undo = world.machines[at].pops.undo(ticket)?;
-        world.machines[at].pops.release(ticket);
+        let undo = world.servers[at].pops.undo(ticket)?;
+        world.servers[at].pops.release(ticket);
         let push = Command::Push(u64::from_le_bytes(undo.request.try_into().ok()?));
         Some(Request { caller: Caller::Ledger, ..Request::new(world, at, "queue", push) })
     };
     let mut requests: Vec<Request> = missed.filter_map(undo).collect();
-    if world.machines[at].config.one_address.rules.quorum && role.serves(MonoMs::new(now_ms)) {
+    if world.nodes[at].config.one_address.rules.quorum && role.serves(mono_ms) {
         requests.extend(reclaim_pops(world, at));
     }
     requests
 }
 
 /// Has a primary with a quorum act on the verdicts for its group.
-fn reclaim_pops(world: &mut World, at: usize) -> Vec<Request> {
-    let (now, machine) = (world.machines[at].now(world.now_ms), &mut world.machines[at]);
-    let Node { engine, keyspace } = machine.node.as_mut().expect("a node");
+fn reclaim_pops(world: &mut Cluster, at: usize) -> Vec<Request> {
+    let group = world.group_of(at);
     let (mut missed, delivered): (Vec<Verdict>, Vec<Verdict>) =
-        machine.pops.verdicts(&machine.group).into_iter().partition(|it| it.is_missed);
-    if !delivered.is_empty() {
-        let tickets = Vec::from_iter(delivered.iter().map(|it| it.ticket));
-        assert!(keyspace.pop_records().delete(&tickets, now.wall_ms.get()));
-        machine.pops.confirm(&machine.group, &delivered);
-    }
-    if !missed.is_empty() {
-        keyspace.pop_records().retain_recorded(&mut missed, |it| it.ticket, now.wall_ms.get());
-    }
-    let tickets = Vec::from_iter(missed.iter().map(|it| it.ticket));
-    let elements = engine
-        .leadership
-        .reclaim_pops(keyspace, &tickets, engine.membership.slot_map(), now)
-        .expect("a primary");
+        world.servers[at].pops.verdicts(group).into_iter().partition(|it| it.is_missed);
+    let tickets = |verdicts: &[Verdict]| Vec::from_iter(verdicts.iter().map(|it| it.ticket));
+    let elements = world.operate(at, |engine, keyspace, now| {
+        let (records, now_ms) = (keyspace.pop_records(), now.wall_ms.get());
+        assert!(delivered.is_empty() || records.delete(&tickets(&delivered), now_ms));
+        if !missed.is_empty() {
+            keyspace.pop_records().retain_recorded(&mut missed, |it| it.ticket, now_ms);
+        }
+        engine.leadership.reclaim_pops(
+            keyspace,
+            &tickets(&missed),
+            engine.membership.slot_map(),
+            now,
+        )
+    });
+    let elements = elements.expect("a node").expect("a primary");
+    world.servers[at].pops.confirm(group, &delivered);
     let request = |(element, verdict): (PoppedElement, Verdict)| {
         let PopSource::List { value, .. } = &element.source else { unreachable!("no sorted set") };
-        let stage = Stage::Reclaimed(world.machines[at].request_probe(), verdict);
+        let stage = Stage::Reclaimed(world.request_probe(at), verdict);
         let request = Request::new(world, at, "queue", Command::Push(number(value)));
         Request { caller: Caller::Ledger, stage, reclaimed: vec![element], ..request }
     };

@@ -1,10 +1,10 @@
 //! Workers that wait in BLPOP get each job once, whenever the primary fails.
 
+use super::cluster::Way;
 use super::commands::Command;
 use super::run::{Fault, Run};
 use super::schedules::Profile;
 use super::verdict::delivered;
-use super::world::Way;
 use headcount_store::{KeyRef, Mode, TOKENS};
 
 const JOBS: u64 = 9;
@@ -26,7 +26,7 @@ pub struct Case {
 impl Case {
     pub fn play(self) -> Result<(), String> {
         let mut run = Run::start(self.delay_ms, &["main"; 3], "primary-quorum yes", 2);
-        run.world.machines[0].configure("replica-priority", self.priority);
+        run.world.configure(0, "replica-priority", self.priority);
         run.pass(2_000);
         (0..JOBS).for_each(|job| _ = run.call(0, "queue", Command::Push(job)));
         (0..3).for_each(|_| run.send(self.workers_at, "queue", Command::BlockingPop));
@@ -98,8 +98,8 @@ fn a_primary_marks_removals_only_while_it_lacks_a_member() {
         run.pass(3_000);
         run.call(1, "queue", Command::Pop);
         run.pass(100);
-        let now_ms = run.world.machines[1].now(run.world.now_ms).wall_ms;
-        let keyspace = &run.world.machines[1].awake().expect("a node").keyspace;
+        let now_ms = run.world.now(1).wall_ms;
+        let keyspace = &run.world.process(1).keyspace;
         let key = KeyRef::new(TOKENS, b"\0tokens of users\0\0tokens of users\0pop marks");
         let keys = keyspace.open(key, Mode::Exclusive, now_ms.get());
         keys.set(key).expect("a set").map_or(0, |marks| marks.len())

@@ -1,8 +1,8 @@
 //! Writes of a deposed primary that would hide what its successor has written.
 
+use super::cluster::Way;
 use super::commands::{Command, PREFIX};
 use super::run::{Fault, Run};
-use super::world::Way;
 use headcount_base::limit::LimitRequest;
 use headcount_crdt::{Deadline, End, Kind, MemberDeadline};
 use headcount_store::{KeyRef, Keys, Missing, Mode};
@@ -86,8 +86,8 @@ fn read(keys: &Keys<'_>, key: KeyRef<'_>) -> Option<String> {
 
 /// Visits the key of each case on a machine.
 fn each_case(run: &mut Run, at: usize, mut visit: impl FnMut(&mut Keys<'_>, KeyRef<'_>, usize)) {
-    let now_ms = run.world.machines[at].now(run.world.now_ms).wall_ms;
-    let keyspace = &run.world.machines[at].awake().expect("a node").keyspace;
+    let now_ms = run.world.now(at).wall_ms;
+    let keyspace = &run.world.process(at).keyspace;
     for case in 0..CASES.len() {
         let name = format!("{PREFIX}{case}");
         let key = KeyRef::new(0, name.as_bytes());
@@ -103,7 +103,7 @@ fn run_column(run: &mut Run, at: usize, column: usize) {
 
 /// Deposes the first machine, which `suffers` something more before it returns. Returns the cases
 /// with another result.
-fn wrong_cases(seed: u64, groups: &[&str], suffers: fn(&mut Run)) -> Vec<String> {
+fn wrong_cases(seed: u64, groups: &[&'static str], suffers: fn(&mut Run)) -> Vec<String> {
     let random = &mut Random::new(seed, 4);
     let directives = "primary-quorum yes appendfsync always";
     let mut run = Run::start(seed, groups, directives, random.pick(&[1, 5, 40]));
@@ -135,7 +135,7 @@ fn wrong_cases(seed: u64, groups: &[&str], suffers: fn(&mut Run)) -> Vec<String>
 }
 
 #[track_caller]
-fn check(groups: &[&str], suffers: fn(&mut Run)) {
+fn check(groups: &[&'static str], suffers: fn(&mut Run)) {
     let wrong = Vec::from_iter(seeds(4).flat_map(|seed| wrong_cases(seed, groups, suffers)));
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
@@ -165,7 +165,7 @@ fn they_hide_nothing_if_a_follower_gets_them_first() {
 #[test]
 fn they_hide_nothing_if_their_node_takes_the_role_back() {
     check(&["main"; 3], |run| {
-        run.world.machines[0].configure("replica-priority", "1");
+        run.world.configure(0, "replica-priority", "1");
         run.recover();
     });
 }

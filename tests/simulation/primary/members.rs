@@ -1,25 +1,24 @@
 //! Nodes that join a group with a quorum, or come back to it after their removal.
 
+use super::cluster::Way;
 use super::commands::Command;
 use super::requests::Outcome;
 use super::run::Fault;
 use super::scenarios::{NO_QUORUM, QUORUM, three};
-use super::world::Way;
-use crate::life::process::address_of;
 
 #[test]
 fn a_node_that_has_started_alone_makes_no_majority_of_a_minority() {
     for (from, to) in [(3, 2), (2, 3)] {
         let mut run = three(QUORUM);
         let new = run.world.add("main");
-        run.world.machines[new].start(&[], 7, run.world.now_ms);
+        run.world.nodes[new].seeds.clear();
+        run.world.start(new);
         for (near, far) in [(0, 2), (1, 2), (0, new), (1, new)] {
             run.world.set_way(near, far, Way::Silent);
         }
         run.pass(8_000);
         assert_eq!(run.call(new, "id", Command::Get), Outcome::Answered(None));
-        let address = address_of(run.world.machines[to].id);
-        assert!(run.world.machines[from].awake().expect("a node").engine.peers.meet(&address));
+        assert!(run.world.meet(from, to));
         run.pass(15_000);
         assert_eq!(run.call(0, "lock", Command::Lock(1)), Outcome::Answered(Some(1)));
         for at in [2, new] {

@@ -1,11 +1,12 @@
 //! The hand-over of the primary's keys to another group (Q6). Rounds of anti-entropy take long in a
 //! large database, so they make no progress here.
 
+use super::cluster::Way;
 use super::commands::Command::{Get, Incr};
 use super::requests::Outcome;
 use super::run::{Fault, Run};
-use super::world::Way;
 use headcount_replication::forwarding::Target;
+use headcount_replication::message::is_of_round;
 use headcount_store::DrainExtent;
 
 /// Returns when a node has begun the hand-over, unless that is the old primary.
@@ -17,7 +18,7 @@ fn before_hand_over(seed: u64) -> Option<Run> {
     while !(0..6).any(|at| run.world.is_handing_over(at)) {
         run.pass(1);
     }
-    run.world.drops_rounds = true;
+    run.world.drops = is_of_round;
     (!run.world.is_handing_over(0)).then_some(run)
 }
 
@@ -26,7 +27,7 @@ pub fn hand_over_with(faults: impl Fn(&mut Run)) -> Result<(), String> {
     (0..100).filter_map(before_hand_over).take(3).try_for_each(|mut run| {
         faults(&mut run);
         run.call(3, "id", Get);
-        run.world.drops_rounds = false;
+        run.world.drops = |_| false;
         (0..6).for_each(|at| run.apply(Fault::Isolate(Way::Reset), at));
         run.finish()
     })
@@ -57,9 +58,8 @@ fn the_new_group_waits_for_writes_that_no_batch_brings() {
     let cancel_too_late = |run: &mut Run| {
         run.apply(Fault::Move, 0);
         run.send(0, "id", Incr);
-        let now = run.world.machines[0].now(run.world.now_ms);
-        let node = run.world.machines[0].awake().expect("a node");
-        node.engine.flush(&node.keyspace, DrainExtent::Whole, now);
+        run.world
+            .operate(0, |engine, keyspace, now| engine.flush(keyspace, DrainExtent::Whole, now));
         run.pass(500);
     };
     assert_eq!(hand_over_with(cancel_too_late), Ok(()));

@@ -1,12 +1,12 @@
 //! Tests the simulator itself: each planted defect has to fail a schedule that passes without it.
 
+use super::cluster::Way::{Open, Reset, Silent};
 use super::commands::Command::{Get, Incr, Pop};
 use super::jobs::Case;
 use super::moves::{hand_over_with, lose_primary};
 use super::run::Fault::{self, Cut, Isolate, Join, Kill, Recover, SetClock};
 use super::schedules::Step::{Burst, On, OnId, Pass};
 use super::schedules::{Profile, Step};
-use super::world::Way::{Open, Reset, Silent};
 use headcount_base::planted::{Bug, plant};
 
 /// The seeds vary the cluster and the requests. The first machine is the primary.

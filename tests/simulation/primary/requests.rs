@@ -1,15 +1,14 @@
 //! Executes a request on the node that has it, or decides by the real routing where it goes.
 
+use super::cluster::Cluster;
 use super::commands::{Command, PREFIX, Reply, execute_with_ticket, return_element};
 use super::forwarding::Hop;
-use super::world::World;
 use headcount_base::{MonoMs, NodeId, key_slot};
 use headcount_replication::forwarding::{
     Retries, RoutingFacts, Target, TargetSearch, Undo, Verdict,
 };
 use headcount_replication::{Owner, QuorumOutcome, RosterEntry, Sender};
 use headcount_store::PoppedElement;
-use headcount_testkit::engines::Node;
 
 /// A client gives up after this long.
 pub const PATIENCE_MS: u64 = 15_000;
@@ -80,7 +79,7 @@ pub struct Request {
 }
 
 impl Request {
-    pub fn new(world: &World, at: usize, key: &'static str, command: Command) -> Request {
+    pub fn new(world: &Cluster, at: usize, key: &'static str, command: Command) -> Request {
         Request {
             key,
             command,
@@ -90,7 +89,7 @@ impl Request {
             ordinal: 0,
             ended: None,
             stage: Stage::Routing,
-            at: (at, world.machines[at].boots),
+            at: (at, world.servers[at].boots),
             arrives_ms: 0,
             from: None,
             retries: Retries::default(),
@@ -120,7 +119,7 @@ impl Request {
     }
 
     /// Takes all steps that are due. Returns the copy that goes on beyond a broken link, if any.
-    pub fn advance(&mut self, world: &mut World) -> Option<Request> {
+    pub fn advance(&mut self, world: &mut Cluster) -> Option<Request> {
         let orphan = self.notice_broken_link(world);
         self.has_lost_home = self.caller == Caller::Client && !world.runs(self.home());
         if !world.runs(if self.caller == Caller::Client { self.home() } else { self.at })
@@ -135,9 +134,8 @@ impl Request {
         orphan
     }
 
-    fn next_stage(&mut self, world: &mut World) -> Option<Stage> {
-        let machine = &mut world.machines[self.at.0];
-        let Node { engine, .. } = machine.node.as_ref()?;
+    fn next_stage(&mut self, world: &mut Cluster) -> Option<Stage> {
+        let (at, engine) = (self.at.0, world.engine(self.at.0)?);
         let outcome =
             |first, last| engine.leadership.primary_role().confirmations.outcome(&(first..=last));
         let closed = Some(Stage::Returning(Some(Outcome::Closed)));
@@ -145,7 +143,8 @@ impl Request {
             Stage::Returning(outcome) => self.send_back(world, outcome),
             Stage::Reclaimed(drain, verdict) => match outcome(drain, drain)? {
                 QuorumOutcome::Confirmed => {
-                    machine.pops.confirm(&machine.group, &[verdict]);
+                    let group = world.group_of(at);
+                    world.servers[at].pops.confirm(group, &[verdict]);
                     self.run(world)
                 }
                 QuorumOutcome::Unknown => closed,
@@ -155,7 +154,7 @@ impl Request {
                 if engine.settings().syncs_before_sending
                     && engine.handles().progress.durable() < drain
                 {
-                    machine.request_sync(world.now_ms);
+                    world.begin_sync(at);
                     return None;
                 }
                 Some(Stage::Returning(Some(Outcome::Answered(self.executed?.1))))
@@ -165,17 +164,17 @@ impl Request {
         }
     }
 
-    fn route(&mut self, world: &mut World) -> Option<Stage> {
-        let machine = &world.machines[self.at.0];
-        let (Node { engine, .. }, rules) =
-            (machine.node.as_ref()?, machine.config.one_address.rules);
+    fn route(&mut self, world: &mut Cluster) -> Option<Stage> {
+        let engine = world.engine(self.at.0)?;
+        let rules = world.nodes[self.at.0].config.one_address.rules;
         let (owners, roster) = (engine.handles().slot_table.owners(), engine.leadership.roster());
         let sender = if self.path.is_empty() { Sender::Client } else { Sender::Peer };
         let owner = Some(owners.of(key_slot(PREFIX.as_bytes()), sender));
         let owner = owner.filter(|it| *it != Owner::ThisNode);
         let followers_min = if self.writes() { rules.followers_min() } else { 0 };
-        let role =
-            Some(engine.leadership.primary_role().route(followers_min, MonoMs::new(world.now_ms)));
+        let role = Some(
+            engine.leadership.primary_role().route(followers_min, world.now(self.at.0).mono_ms),
+        );
         let target = RoutingFacts { owner, role, ..RoutingFacts::default() }.target();
         let is_online = |node: NodeId| roster.member(node).is_some_and(RosterEntry::is_online);
         let has_origin =
@@ -200,26 +199,19 @@ impl Request {
         }
     }
 
-    fn run(&mut self, world: &mut World) -> Option<Stage> {
-        let has_quorum = world.machines[self.at.0].config.one_address.rules.quorum;
+    fn run(&mut self, world: &mut Cluster) -> Option<Stage> {
+        let has_quorum = world.nodes[self.at.0].config.one_address.rules.quorum;
         let is_own = has_quorum && self.path.is_empty() && self.command == Command::BlockingPop;
         let ticket = if is_own { Some(world.random.next()) } else { self.pop_ticket };
-        let machine = &mut world.machines[self.at.0];
-        let (now, Node { keyspace, .. }) = (machine.now(world.now_ms), machine.node.as_ref()?);
-        keyspace.extend_stamp_limit(now.wall_ms.get(), || now.mono_ms.get());
         let name = format!("{PREFIX}{}", self.key);
-        let reply = match (self.caller, self.command) {
-            _ if !self.reclaimed.is_empty() => Ok(keyspace
-                .pop_records()
-                .return_popped(&self.reclaimed, now.wall_ms.get())
-                .then_some(1)),
-            (Caller::Ledger, Command::Push(it)) => {
-                return_element(keyspace, &name, it, now.wall_ms.get())
-            }
-            (_, command) => {
-                execute_with_ticket(keyspace, &name, command, ticket, now.wall_ms.get())
-            }
-        };
+        let reply =
+            world.with_keyspace(self.at.0, |keyspace, now_ms| match (self.caller, self.command) {
+                _ if !self.reclaimed.is_empty() => {
+                    Ok(keyspace.pop_records().return_popped(&self.reclaimed, now_ms).then_some(1))
+                }
+                (Caller::Ledger, Command::Push(it)) => return_element(keyspace, &name, it, now_ms),
+                (_, command) => execute_with_ticket(keyspace, &name, command, ticket, now_ms),
+            });
         let reply = reply.expect("the right type");
         if self.command == Command::BlockingPop && reply.is_none() {
             self.arrives_ms = world.now_ms + BLOCKED_MS;
@@ -227,10 +219,11 @@ impl Request {
         }
         (world.executions, self.pop_ticket) = (world.executions + 1, ticket);
         (self.executed, self.ordinal) = (Some((world.now_ms, reply)), world.executions);
-        let drain = has_quorum.then(|| machine.request_probe());
+        let drain = has_quorum.then(|| world.request_probe(self.at.0));
         if let Some((ticket, value)) = ticket.zip(reply).filter(|_| !has_quorum) {
             let undo = Undo { db: 0, request: value.to_le_bytes().into() };
-            machine.pops.keep(ticket, undo, MonoMs::new(world.now_ms));
+            let now_ms = MonoMs::new(world.now_ms);
+            world.servers[self.at.0].pops.keep(ticket, undo, now_ms);
         }
         Some(drain.map_or(Stage::Returning(Some(Outcome::Answered(reply))), Stage::Executed))
     }

@@ -1,14 +1,12 @@
 //! A cluster with clients that keep working while faults happen.
 
+use super::cluster::{Cluster, Way};
 use super::commands::{Command, PREFIX, Reply};
 use super::forwarding::settle_pops;
-use super::machine::State;
 use super::requests::{Outcome, Request, Stage};
 use super::verdict;
-use super::world::{Way, World};
-use headcount_base::{MonoMs, NodeId, key_slot};
-use headcount_config::Config;
-use headcount_testkit::engines::Node;
+use crate::simulator::node::DiskState;
+use headcount_base::{NodeId, key_slot};
 
 /// A node gets no further request while it has this many in progress.
 const CLIENTS: usize = 4;
@@ -44,7 +42,7 @@ pub enum Fault {
 }
 
 pub struct Run {
-    pub world: World,
+    pub world: Cluster,
     pub open: Vec<Request>,
     pub ended: Vec<Request>,
     /// The mean time between two requests; `None` without random clients.
@@ -60,14 +58,9 @@ pub struct Run {
 impl Run {
     /// Starts a node for each of the `groups`, of which the first is the primary. `directives` has
     /// names and values.
-    pub fn start(seed: u64, groups: &[&str], directives: &str, delay_max_ms: u64) -> Run {
-        let (mut config, text) =
-            (Config::default(), format!("primary-prefix {PREFIX} {directives}"));
-        for pair in text.split_whitespace().collect::<Vec<_>>().chunks(2) {
-            config.apply(pair[0], &pair[1..]).expect("a directive");
-        }
-        let mut world = World::new(seed, config);
-        world.delay_max_ms = delay_max_ms;
+    pub fn start(seed: u64, groups: &[&'static str], directives: &str, delay_max_ms: u64) -> Run {
+        let directives = format!("primary-prefix {PREFIX} {directives}");
+        let mut world = Cluster::new(seed, &directives, delay_max_ms);
         let all: Vec<usize> = groups.iter().map(|group| world.add(group)).collect();
         all.into_iter().for_each(|at| world.start(at));
         let (open, ended, pause_ms, has_only_jobs, offsets_ms, next_ms) = Default::default();
@@ -84,12 +77,11 @@ impl Run {
         run.settle().expect("a new cluster works");
         run.pass(20 * delay_max_ms + 100);
         if run.world.primary_at(0) != Some(0) {
-            let now = run.world.machines[0].now(run.world.now_ms);
-            let node = run.world.machines[0].awake().expect("a node");
-            node.engine
-                .leadership
-                .fail_over(groups[0], Some(NodeId::new(1)), now)
-                .expect("a successor");
+            let failed_over = run.world.operate(0, |engine, _, now| {
+                engine.leadership.fail_over(groups[0], Some(NodeId::new(1)), now)
+            });
+            failed_over.expect("a node").expect("a successor");
+            run.world.rouse(0);
             run.pass(20 * delay_max_ms + 100);
         }
         run
@@ -97,54 +89,65 @@ impl Run {
 
     pub fn apply(&mut self, fault: Fault, at: usize) {
         let world = &mut self.world;
-        let (count, machine) = (world.machines.len(), &mut world.machines[at]);
-        let (now, group) = (machine.now(world.now_ms), machine.group.clone());
-        let is_running = machine.state == State::Running;
-        match (fault, machine.node.as_mut().filter(|_| is_running)) {
-            (Fault::Kill, _) => world.kill(at),
-            (Fault::Isolate(way), _) => (0..count).for_each(|other| world.set_way(at, other, way)),
-            (Fault::Cut(other, way), _) => world.set_way(at, other % count, way),
-            (Fault::FillDisk, _) => machine.is_disk_full = true,
-            (Fault::SetClock(ms), _) => {
-                machine.offset_ms = ms;
+        let (count, group) = (world.nodes.len(), world.group_of(at));
+        let is_stopping = world.nodes[at].stops_ms.is_some();
+        match fault {
+            Fault::Kill => world.kill(at),
+            Fault::Isolate(way) => (0..count).for_each(|other| world.set_way(at, other, way)),
+            Fault::Cut(other, way) => world.set_way(at, other % count, way),
+            Fault::FillDisk => world.nodes[at].disk_state = DiskState::Full,
+            Fault::SetClock(ms) => {
+                world.nodes[at].offset_ms = ms;
                 self.offsets_ms = (self.offsets_ms.0.min(ms), self.offsets_ms.1.max(ms));
             }
-            (Fault::Recover, _) => match machine.state {
-                _ if machine.node.is_none() => world.start(at),
-                State::StopsAt(_) => {}
-                _ => (machine.state, machine.is_disk_full) = (State::Running, false),
-            },
-            (Fault::Join, _) => {
-                let new = world.add(&group);
+            Fault::Recover if world.nodes[at].process.is_none() => {
+                world.nodes[at].disk_state = DiskState::Sound;
+                world.start(at);
+            }
+            Fault::Join => {
+                let new = world.add(group);
                 (0..count).for_each(|other| world.set_way(new, other, world.way(at, other)));
                 world.start(new);
             }
-            (_, None) => {}
-            (Fault::Freeze, _) => machine.state = State::Frozen,
-            (Fault::Busy, _) => machine.state = State::Busy,
-            (Fault::Stop, Some(node)) => {
-                node.engine.leadership.notices.end_service();
-                machine.state = State::StopsAt(world.now_ms + 100 + 10 * world.delay_max_ms);
+            _ if is_stopping => {}
+            Fault::Recover => {
+                (world.nodes[at].disk_state, world.servers[at].is_busy) = (DiskState::Sound, false);
+                world.resume(at);
             }
-            (Fault::TakeOver, Some(node)) => node.engine.leadership.take_over(now),
-            (Fault::Failover, Some(node)) => {
-                _ = node.engine.leadership.fail_over(&group, None, now)
+            _ if !world.is_awake(at) => {}
+            Fault::Freeze | Fault::Busy => {
+                world.servers[at].is_busy = fault == Fault::Busy;
+                world.freeze(at);
             }
-            (Fault::Forget(other), Some(node)) => {
-                _ = node.engine.forget(NodeId::new((other % count) as u32 + 1))
+            Fault::Stop => {
+                let in_ms = 100 + 10 * world.delay_max_ms;
+                world.begin_shutdown(at, in_ms);
             }
-            (Fault::Move, Some(Node { engine, keyspace })) => {
-                let slots = [key_slot(PREFIX.as_bytes())].into_iter().collect();
-                _ = engine.assign_slots(keyspace, &slots, &group, now);
+            Fault::TakeOver | Fault::Failover | Fault::Forget(_) | Fault::Move => {
+                self.administer(fault, at);
             }
         }
-        self.world.machines[at].is_woken = true;
+        self.world.rouse(at);
+    }
+
+    /// Runs the command of an operator on a machine.
+    fn administer(&mut self, fault: Fault, at: usize) {
+        let (count, group) = (self.world.nodes.len(), self.world.group_of(at));
+        self.world.operate(at, |engine, keyspace, now| match fault {
+            Fault::TakeOver => engine.leadership.take_over(now),
+            Fault::Failover => _ = engine.leadership.fail_over(group, None, now),
+            Fault::Forget(other) => _ = engine.forget(NodeId::new((other % count) as u32 + 1)),
+            _ => {
+                let slots = [key_slot(PREFIX.as_bytes())].into_iter().collect();
+                _ = engine.assign_slots(keyspace, &slots, group, now);
+            }
+        });
     }
 
     /// Ends all faults, except those of clocks.
     pub fn recover(&mut self) {
-        self.world.heal();
-        (0..self.world.machines.len()).for_each(|at| self.apply(Fault::Recover, at));
+        self.world.network.heal();
+        (0..self.world.nodes.len()).for_each(|at| self.apply(Fault::Recover, at));
     }
 
     pub fn send(&mut self, at: usize, key: &'static str, command: Command) {
@@ -216,7 +219,7 @@ impl Run {
         let times = self.open.iter().map(|it| it.arrives_ms).chain([self.next_ms]);
         self.world.step(times.filter(|at_ms| *at_ms > now_ms).fold(until_ms, u64::min));
         if now_ms / VERDICTS_MS != self.world.now_ms / VERDICTS_MS {
-            for at in 0..self.world.machines.len() {
+            for at in 0..self.world.nodes.len() {
                 self.open.extend(settle_pops(&mut self.world, at));
             }
         }
@@ -226,19 +229,15 @@ impl Run {
         }
         if let Some(pause_ms) = self.pause_ms.filter(|_| self.world.now_ms >= self.next_ms) {
             self.next_ms = self.world.now_ms + self.world.random.between(1, 2 * pause_ms);
-            let at = self.world.random.index(self.world.machines.len());
+            let count = self.world.nodes.len();
+            let at = self.world.random.index(count);
             if self.open.iter().filter(|it| it.home().0 == at).count() < CLIENTS {
                 self.send_any(at);
             }
             // Other keys are counted on each node meanwhile.
-            let (now, machine) =
-                (self.world.machines[at].now(self.world.now_ms), &mut self.world.machines[at]);
-            if let Some(node) = machine.awake().filter(|it| {
-                it.engine.handles().readiness.is_ready()
-                    && !it.engine.handles().slot_table.is_partial()
-            }) {
-                super::commands::execute(&node.keyspace, "views", Command::Incr, now.wall_ms.get())
-                    .expect("a counter");
+            let process = self.world.awake(at).map(|it| it.engine.handles());
+            if process.is_some_and(|it| it.readiness.is_ready() && !it.slot_table.is_partial()) {
+                self.world.with_key(at, "views", |keys, key| keys.add(key, 1).expect("a counter"));
             }
         }
     }
@@ -270,13 +269,13 @@ impl Run {
     }
 
     fn settle(&mut self) -> Result<(), String> {
-        for at in 0..self.world.machines.len() {
+        for at in 0..self.world.nodes.len() {
             match self.insist(at, "id", Command::Get) {
                 // Two sides that were each told to remove the other stay apart, and the manual has
                 // the operator give up the one without a majority.
                 Err(_) if self.is_kept_apart(at) => {
                     self.world.kill(at);
-                    self.world.machines[at].erase_disk();
+                    self.world.lose_disk(at);
                     self.insist(at, "id", Command::Get)?
                 }
                 outcome => outcome?,
@@ -292,14 +291,9 @@ impl Run {
                 .roster(by)
                 .is_some_and(|it| it.member(NodeId::new(other as u32 + 1)).is_none())
         };
-        let serves = |at: usize| {
-            let node = self.world.machines[at].node.as_ref();
-            node.is_some_and(|it| {
-                it.engine.leadership.primary_role().serves(MonoMs::new(self.world.now_ms))
-            })
-        };
-        (0..self.world.machines.len())
-            .any(|other| serves(other) && has_removed(at, other) && has_removed(other, at))
+        (0..self.world.nodes.len()).any(|other| {
+            self.world.serves_as_primary(other) && has_removed(at, other) && has_removed(other, at)
+        })
     }
 
     /// Ends all faults, reads all that is left, and judges the history.

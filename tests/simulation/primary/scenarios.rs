@@ -1,10 +1,10 @@
 //! Single faults, with the node that has to lead afterwards and the time that this may take.
 
+use super::cluster::Way;
 use super::commands::{Command, PREFIX, execute};
 use super::requests::Outcome;
 use super::run::{Fault, Run};
 use super::verdict::delivered;
-use super::world::Way;
 use headcount_base::{NodeId, key_slot};
 use headcount_replication::forwarding::Target;
 
@@ -31,7 +31,7 @@ impl Run {
     /// The primary that all nodes name which are awake.
     #[track_caller]
     fn primary(&self) -> usize {
-        let awake = (0..self.world.machines.len()).filter(|at| self.world.machines[*at].is_awake());
+        let awake = (0..self.world.nodes.len()).filter(|at| self.world.is_awake(*at));
         let named: Vec<_> = awake.map(|at| self.world.primary_at(at)).collect();
         assert!(named.iter().all(|it| *it == named[0]), "{named:?}");
         named[0].expect("a primary")
@@ -128,7 +128,7 @@ fn health_comes_before_priority_and_priority_before_seniority() {
     for fault in [Fault::FillDisk, Fault::SetClock(-3_600_000), Fault::SetClock(3_600_000)] {
         in_both_modes(|run| {
             for (at, priority) in ["0", "20", "10"].into_iter().enumerate() {
-                run.world.machines[at].configure("replica-priority", priority);
+                run.world.configure(at, "replica-priority", priority);
             }
             run.pass(2_000);
             assert_eq!(run.primary(), 2);
@@ -143,7 +143,7 @@ fn health_comes_before_priority_and_priority_before_seniority() {
 #[test]
 fn failover_outranks_priority_and_loses_no_reply() {
     in_both_modes(|run| {
-        run.world.machines[0].configure("replica-priority", "1");
+        run.world.configure(0, "replica-priority", "1");
         for at in [0, 1, 2, 2] {
             let (old, failovers) = (run.primary(), run.failovers());
             (0..9).for_each(|at| run.send_any(at % 3));
@@ -218,8 +218,8 @@ fn a_voter_that_starts_with_a_wrong_clock_leaves_the_stamps_alone() {
     }
     run.suffer(Fault::Kill, 0, 1_000);
     run.pause_ms(1);
-    let now_ms = run.world.machines[1].now(run.world.now_ms).system_ms;
-    let stamp = run.world.machines[1].awake().expect("a node").keyspace.last_stamp();
+    let now_ms = run.world.now(1).system_ms;
+    let stamp = run.world.process(1).keyspace.last_stamp();
     assert!(stamp.time() < now_ms + 15_000);
 }
 
@@ -275,7 +275,7 @@ fn a_group_that_has_shrunk_without_the_directive_gets_new_voters() {
     let mut run = Run::start(1, &["main"; 5], QUORUM, 2);
     let set = |run: &mut Run, value| {
         run.pass(2_000);
-        run.world.machines.iter_mut().for_each(|it| it.configure("primary-quorum", value));
+        (0..5).for_each(|at| run.world.configure(at, "primary-quorum", value));
         run.pass(2_000);
     };
     set(&mut run, "no");
@@ -297,8 +297,8 @@ fn a_deletion_on_a_node_that_is_cut_off_spares_what_the_primary_has_written() {
         run.suffer(Fault::Isolate(Way::Reset), at, 500);
         assert_eq!(run.call(1, "session", Command::Set(2)), Outcome::Answered(Some(1)));
         run.pass(5_000);
-        let now_ms = run.world.machines[at].now(run.world.now_ms).wall_ms;
-        let keyspace = &run.world.machines[at].awake().expect("a node").keyspace;
+        let now_ms = run.world.now(at).wall_ms;
+        let keyspace = &run.world.process(at).keyspace;
         assert_eq!(
             execute(keyspace, &format!("{PREFIX}session"), Command::Del, now_ms.get()),
             Ok(Some(1))
@@ -312,7 +312,7 @@ fn a_deletion_on_a_node_that_is_cut_off_spares_what_the_primary_has_written() {
 #[test]
 fn a_lock_that_two_deposed_primaries_have_taken_is_granted_to_nobody() {
     let mut run = three(QUORUM);
-    run.world.machines[2].configure("replica-priority", "200");
+    run.world.configure(2, "replica-priority", "200");
     for at in [0, 1] {
         run.apply(Fault::Isolate(Way::Silent), at);
         assert_eq!(run.call(at, "lock", Command::Lock(at as u64)), Outcome::Closed);
@@ -348,7 +348,7 @@ fn keys_that_move_have_one_primary_and_stay_available_whenever_a_node_fails() {
 #[test]
 fn a_second_primary_hands_out_no_job_that_arrives_from_the_first() {
     let mut run = three("");
-    run.world.machines[2].cannot_dial = true;
+    run.world.nodes[2].cannot_dial = true;
     run.suffer(Fault::Isolate(Way::Silent), 2, 6_000);
     assert_eq!(run.world.primary_at(2), Some(2));
     run.recover();
@@ -365,20 +365,19 @@ fn replies_do_not_wait_for_keys_that_are_still_being_copied() {
     let mut run =
         Run::start(1, &["main", "main", "main", "b"], "primary-quorum yes primary-prefix x", 1);
     let give = |run: &mut Run, group| {
-        let (now, slots) = (run.world.machines[0].now(run.world.now_ms), [key_slot(b"x")]);
-        let node = run.world.machines[0].awake().expect("a node");
-        assert_eq!(
-            node.engine.assign_slots(&node.keyspace, &slots.into_iter().collect(), group, now),
-            Ok(1)
-        );
+        let slots = [key_slot(b"x")].into_iter().collect();
+        let assigned = run
+            .world
+            .operate(0, |engine, keyspace, now| engine.assign_slots(keyspace, &slots, group, now));
+        assert_eq!(assigned.expect("a node"), Ok(1));
         run.pass(8_000);
     };
     give(&mut run, "b");
     [1, 2].into_iter().for_each(|follower| run.apply(Fault::Cut(follower, Way::Reset), 3));
     give(&mut run, "main");
     let usual_ms = run.pause_ms(0);
-    let now_ms = run.world.machines[3].now(run.world.now_ms).wall_ms;
-    let keyspace = &run.world.machines[3].awake().expect("a node").keyspace;
+    let now_ms = run.world.now(3).wall_ms;
+    let keyspace = &run.world.process(3).keyspace;
     assert_eq!(execute(keyspace, "x", Command::Push(1), now_ms.get()), Ok(Some(1)));
     assert!((0..20).all(|_| run.pause_ms(0) <= usual_ms + 1));
 }
@@ -388,10 +387,10 @@ fn a_primary_that_has_to_hand_over_at_once_loses_no_reply() {
     for (seed, fault) in (0..60).zip([Fault::Stop, Fault::Failover].repeat(30)) {
         let mut run = Run::start(seed, &["main"; 3], "primary-quorum yes appendfsync always", 20);
         run.pass(2_000);
-        (1..3).for_each(|at| run.world.machines[at].lags_as_primary = true);
+        (1..3).for_each(|at| run.world.nodes[at].lags_as_primary = true);
         run.apply(Fault::Failover, 0);
         let serves = |run: &Run, at: usize| {
-            let node = run.world.machines[at].node.as_ref().expect("a node");
+            let node = run.world.process(at);
             node.engine.leadership.primary_role().is_held()
         };
         let successor = loop {
@@ -402,7 +401,7 @@ fn a_primary_that_has_to_hand_over_at_once_loses_no_reply() {
         };
         run.send(successor, "id", Command::Incr);
         run.apply(fault, successor);
-        (1..3).for_each(|at| run.world.machines[at].lags_as_primary = false);
+        (1..3).for_each(|at| run.world.nodes[at].lags_as_primary = false);
         run.pass(2_000);
         let last = run.ended.last().expect("a request");
         assert!(last.answer().is_some(), "seed {seed}: {last:?}");
@@ -415,7 +414,7 @@ fn a_voter_that_stops_while_the_majority_needs_it_leaves_no_command_unanswered()
     let cases = [(Fault::Kill, 1), (Fault::Isolate(Way::Silent), 0)];
     for (seed, (fault, stopped)) in (0..40).zip(cases.repeat(20)) {
         let mut run = Run::start(seed, &["main"; 3], "primary-quorum yes appendfsync always", 5);
-        run.world.machines[2].configure("replica-priority", "0");
+        run.world.configure(2, "replica-priority", "0");
         run.pass(2_000);
         run.suffer(fault, 2, 100);
         run.apply(Fault::Stop, stopped);
@@ -423,7 +422,7 @@ fn a_voter_that_stops_while_the_majority_needs_it_leaves_no_command_unanswered()
             run.send(1 - stopped, "id", Command::Incr);
             run.pass(1);
         }
-        assert!(run.world.machines[stopped].node.is_none(), "seed {seed}: the node stays");
+        assert!(run.world.nodes[stopped].process.is_none(), "seed {seed}: the node stays");
         run.recover();
         run.pass(8_000);
         let unanswered = run.ended.iter().find(|it| it.executed.is_some() && it.answer().is_none());

@@ -1,7 +1,7 @@
 //! Random schedules of faults.
 
+use super::cluster::Way;
 use super::run::{Fault, Run};
-use super::world::Way;
 use headcount_testkit::random::Random;
 use headcount_testkit::{seeds::seeds, shrinking};
 
@@ -126,7 +126,7 @@ impl Profile {
     pub fn replay(self, seed: u64, steps: &[Step]) -> Result<(), String> {
         let mut run = self.start(seed);
         for step in steps {
-            let count = run.world.machines.len();
+            let count = run.world.nodes.len();
             match *step {
                 Step::On(at, fault) => run.apply(fault, at % count),
                 Step::OnPrimary(at, fault) => {

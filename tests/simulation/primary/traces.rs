@@ -1,11 +1,12 @@
 //! Scenarios that can be read in the files of `traces/`: each block has commands, a line `---`, and
 //! what has happened. `UPDATE_GOLDENFILES=1` in the environment rewrites them.
 
+use super::cluster::Way;
 use super::commands::Command as Request;
 use super::run::{Fault, Run};
-use super::world::Way;
-use headcount_base::{MonoMs, NodeId};
-use headcount_replication::PrimaryRoute;
+use headcount_base::NodeId;
+use headcount_replication::message::{ControlMessage, KIND_BATCH, KIND_CONTROL, KIND_STATES};
+use headcount_replication::{Packet, PeerFrame, PrimaryRoute, QuorumMessage};
 use std::error::Error;
 
 /// The nodes are numbered from 1.
@@ -33,13 +34,7 @@ impl Cluster {
     fn roles(&self) -> Vec<String> {
         let world = &self.run.world;
         let role = |at: usize| {
-            let route = world.machines[at]
-                .node
-                .as_ref()?
-                .engine
-                .leadership
-                .primary_role()
-                .route(0, MonoMs::new(world.now_ms));
+            let route = world.engine(at)?.leadership.primary_role().route(0, world.now(at).mono_ms);
             let primary = world.primary_at(at)? as u32 + 1;
             let text = match route {
                 PrimaryRoute::Here => "executes commands".to_owned(),
@@ -61,7 +56,10 @@ impl Cluster {
             let before = self.roles();
             self.run.world.trace = shows_messages.then(Vec::new);
             self.run.pass(1);
-            let mut lines = self.run.world.trace.take().unwrap_or_default();
+            let frames = self.run.world.trace.take().into_iter().flatten();
+            let mut lines = Vec::from_iter(frames.filter_map(|(from, to, frame)| {
+                Some(format!("n{} → n{} {}", from + 1, to + 1, describe(&frame)?))
+            }));
             lines.extend(self.roles().into_iter().filter(|role| !before.contains(role)));
             let ended = self.run.ended.drain(..);
             lines
@@ -105,4 +103,22 @@ fn failovers_go_as_their_traces_say() -> std::io::Result<()> {
         let cluster = &mut Cluster { began_ms: run.world.now_ms, run };
         goldenscript::run(cluster, format!("primary/traces/{name}"))
     })
+}
+
+/// Names a frame that concerns the primary.
+fn describe(frame: &PeerFrame) -> Option<&'static str> {
+    let message = match frame.kind {
+        KIND_BATCH => return Some("batch"),
+        KIND_STATES => return Some("fetched states"),
+        KIND_CONTROL => ControlMessage::read(&frame.payload)?,
+        _ => return None,
+    };
+    let ControlMessage::Gossip(bytes) = message else { return None };
+    match Packet::read(&bytes) {
+        Packet::Appointment(()) => Some("appointment"),
+        Packet::Quorum(QuorumMessage::Vote(_)) => Some("vote"),
+        Packet::Quorum(QuorumMessage::Probe(_)) => Some("probe"),
+        Packet::Quorum(QuorumMessage::Confirm { .. }) => Some("confirmation"),
+        _ => None,
+    }
 }

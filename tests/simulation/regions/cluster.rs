@@ -12,8 +12,6 @@ const WAYS_MS: [[u64; 3]; 3] = [[1, 40, 120], [40, 1, 80], [120, 80, 1]];
 const BYTES_PER_MS: u64 = 12_500;
 /// The headers of an IP packet with TCP, and those of its acknowledgement.
 const PACKET_BYTES: usize = 2 * 52;
-/// The most nodes that a test adds to those with which it has started.
-const ADDED_MAX: usize = 3;
 
 pub struct Regions {
     world: World,
@@ -45,12 +43,8 @@ impl Regions {
         fix_hash_seed();
         let hardware =
             Hardware { bytes_per_ms: BYTES_PER_MS, handshake_trips: 3, ..Hardware::default() };
-        let machines = regions.len() + ADDED_MAX;
-        let setting = Setting {
-            regions: vec![0; machines],
-            durable: false,
-            ..Setting::shipped(machines, "", hardware)
-        };
+        let setting =
+            Setting { regions: vec![0], durable: false, ..Setting::shipped(0, "", hardware) };
         let (world, random) =
             (World::new(&Plan::fixed(setting, seed, &[]), false), Random::new(seed, 1));
         let mut cluster =
@@ -63,7 +57,7 @@ impl Regions {
 
     /// Starts an empty node that knows only the first one, and returns its number.
     pub fn add(&mut self, region: usize) -> usize {
-        let new = self.regions.len();
+        let new = self.world.add_node();
         for (other, there) in self.regions.iter().enumerate() {
             // The network adds its usual delay of a millisecond.
             let way_ms = WAYS_MS[region][*there] - 1;

@@ -74,6 +74,10 @@ impl World {
                 Ok(None) => break,
                 Ok(Some(frame)) => {
                     has_data |= frame.kind != CONTROL;
+                    let traced = (connection.dialler, to);
+                    self.trace
+                        .iter_mut()
+                        .for_each(|it| it.push((traced.0, traced.1, frame.clone())));
                     self.receive(connection_id, to, &frame).err()
                 }
                 Err(error) => Some(error.to_string()),
@@ -99,7 +103,8 @@ impl World {
         frame: &PeerFrame,
     ) -> Result<(), String> {
         let now = self.now(to);
-        let Some(process) = &mut self.nodes[to].process else { return Ok(()) };
+        let process = self.nodes[to].process.as_mut().filter(|_| !(self.drops)(frame));
+        let Some(process) = process else { return Ok(()) };
         let (engine, keyspace) = (&mut process.engine, &process.keyspace);
         let charge = process.account.charge();
         let received = engine.receive(keyspace, connection_id, frame, now);

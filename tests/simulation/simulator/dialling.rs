@@ -78,9 +78,10 @@ impl World {
         if connection.dialler_end == End::Closed {
             return self.drop_connection(connection_id);
         }
-        if [Side::Dialler, Side::Acceptor]
-            .iter()
-            .any(|it| self.network.is_cut_from(connection_id, *it))
+        if self.nodes[from].cannot_dial
+            || [Side::Dialler, Side::Acceptor]
+                .iter()
+                .any(|it| self.network.is_cut_from(connection_id, *it))
         {
             return self.wait(connection_id, Event::Knock(connection_id));
         }

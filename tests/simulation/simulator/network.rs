@@ -165,6 +165,14 @@ impl Network {
         self.rejected.contains(&(from, to))
     }
 
+    /// Ends the cuts and rejections between two nodes.
+    pub fn mend(&mut self, a: NodeIndex, b: NodeIndex) {
+        for way in [(a, b), (b, a)] {
+            self.cuts.remove(&way);
+            self.rejected.remove(&way);
+        }
+    }
+
     pub fn heal(&mut self) {
         self.cuts.clear();
         self.rejected.clear();

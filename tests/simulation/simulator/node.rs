@@ -34,6 +34,10 @@ pub struct Node {
     pub seeds: Vec<NodeIndex>,
     pub config: Config,
     pub disk_state: DiskState,
+    /// Whether a firewall drops the connections that this machine opens.
+    pub cannot_dial: bool,
+    /// Whether the process gets no tick once it has the role of the primary.
+    pub lags_as_primary: bool,
     pub process: Option<Process>,
     pub disk: Option<Disk>,
     /// The copy of the disk that was taken last.
@@ -97,12 +101,14 @@ impl Node {
         Node {
             index,
             id: index as u32 + 1,
-            group: GROUPS[setting.groups[index]],
+            group: GROUPS[setting.groups.get(index).copied().unwrap_or_default()],
             region: setting.regions.get(index).map(u64::to_string).unwrap_or_default(),
             // One seed address is enough to join. The node learns the others from there.
             seeds: vec![usize::from(index == 0)],
             config: config_of(&setting.directives),
             disk_state: DiskState::Sound,
+            cannot_dial: false,
+            lags_as_primary: false,
             process: None,
             disk: None,
             copy: None,
@@ -120,6 +126,12 @@ impl Node {
 
     pub fn address(&self) -> String {
         format!("node-{}:7000", self.id - 1)
+    }
+
+    /// Whether the process gets no tick now.
+    pub fn lags(&self) -> bool {
+        let is_primary = |process: &Process| process.engine.leadership.primary_role().is_held();
+        self.lags_as_primary && self.process.as_ref().is_some_and(is_primary)
     }
 
     /// The Unix time by the machine's own clock.

@@ -4,7 +4,7 @@
 use super::node::{DiskState, Process};
 use super::plan::NodeIndex;
 use super::world::{Event, World};
-use headcount_replication::Now;
+use headcount_replication::{Now, PrimarySettings};
 use headcount_store::{DrainExtent, MemoryUse};
 
 /// Interval of syncs, as with `appendfsync everysec`.
@@ -77,6 +77,15 @@ impl World {
         }
     }
 
+    /// Runs CONFIG SET for a directive of the primary.
+    pub fn configure(&mut self, index: NodeIndex, name: &str, value: &str) {
+        let node = &mut self.nodes[index];
+        node.config.apply(name, &[value]).expect("a directive");
+        if let Some(process) = &mut node.process {
+            process.engine.leadership.configure(PrimarySettings::of(&node.config));
+        }
+    }
+
     /// Has a client wait for a majority. Returns the drain that the majority has to confirm.
     pub fn request_probe(&mut self, index: NodeIndex) -> u64 {
         let engine = &self.process(index).engine;
@@ -88,7 +97,9 @@ impl World {
     }
 
     pub fn probe(&mut self, index: NodeIndex) {
-        self.operate(index, |engine, keyspace, now| engine.probe(keyspace, now));
+        if !self.nodes[index].lags() {
+            self.operate(index, |engine, keyspace, now| engine.probe(keyspace, now));
+        }
     }
 
     /// Sends SIGTERM to a process, which serves no more clients and has `in_ms` to send writes.

@@ -9,7 +9,7 @@ use super::node::Node;
 use super::oracle::{EventId, History};
 use super::plan::{Action, Fault, Hardware, NodeIndex, Plan, Step};
 use super::survival::Survival;
-use headcount_replication::{ConnectionId, DrainProgress, Now};
+use headcount_replication::{ConnectionId, DrainProgress, Now, PeerFrame};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -112,6 +112,10 @@ pub struct World {
     /// The size of the tokens of ONCE in a run that makes thousands, by which frames may be longer.
     pub token_bytes: usize,
     pub statistics: Statistics,
+    /// Chooses frames that are lost on arrival, although their connection stays open.
+    pub drops: fn(&PeerFrame) -> bool,
+    /// The frames that have arrived, each with its sender and its receiver, while they are traced.
+    pub trace: Option<Vec<(NodeIndex, NodeIndex, PeerFrame)>>,
 }
 
 /// What all nodes of a run have done so far.
@@ -149,6 +153,8 @@ impl World {
             is_pair_split: false,
             token_bytes: 0,
             statistics: Statistics::default(),
+            drops: |_| false,
+            trace: None,
         };
         if world.hardware().is_some_and(|it| it.second_ms > 1_000) {
             world.at(1_000, Event::Sleep);
@@ -207,6 +213,19 @@ impl World {
         }
         self.now_ms = until_ms;
         Ok(())
+    }
+
+    /// Processes the events of the next millisecond that has any, but none after `until_ms`.
+    pub fn step(&mut self, until_ms: u64) -> Result<(), String> {
+        (0..self.nodes.len()).for_each(|index| self.plan_wake(index));
+        let next_ms = self.queue.first_key_value().map_or(until_ms, |((at_ms, _), _)| *at_ms);
+        self.run_until(next_ms.min(until_ms).max(self.now_ms + 1))
+    }
+
+    /// Adds a machine that does not run yet, and returns its index.
+    pub fn add_node(&mut self) -> NodeIndex {
+        self.nodes.push(Node::new(self.nodes.len(), &self.plan.setting));
+        self.nodes.len() - 1
     }
 
     /// Returns the node that an event concerns, if its process is paused or busy.
@@ -311,8 +330,12 @@ impl World {
     fn wake(&mut self, index: NodeIndex) {
         let (now_ms, now) = (self.now_ms, self.now(index));
         let (is_watched, node) = (self.is_watched(), &mut self.nodes[index]);
+        let lags = node.lags();
         let Some(process) = node.process.as_mut().filter(|it| it.wake_ms == now_ms) else { return };
         process.wake_ms = u64::MAX;
+        if lags {
+            return;
+        }
         let charge = process.account.charge();
         // The server's timers reclaim expired keys in the same way.
         let is_due = now_ms >= process.expired_ms + EXPIRE_EVERY_MS;
