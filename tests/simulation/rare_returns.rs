@@ -183,3 +183,19 @@ fn a_run_that_has_met_nobody_does_not_reveal_an_old_copy() {
     ];
     replay(&RESTARTS, 7_711_114, &steps);
 }
+
+/// Node 3 joins through node 0, which the others remove meanwhile. So it has the start of their
+/// batch logs, with a write that they have deleted and collected since.
+#[test]
+fn a_node_that_has_joined_through_a_removed_one_brings_no_old_data() {
+    let typed = |dice| Typed { key_id: 27, dice, ttl_max_ms: 1_500 };
+    let steps = [
+        (889, on(0, typed(14_128_072_864_144_703_304))),
+        (953, fault(Fault::Split { side: 9 })),
+        (1_850, on(1, typed(5_528_647_352_872_952_559))),
+        (1_885, fault(Fault::Start { node: 3 })),
+        (1_961, on(0, CountFloat { key_id: 3, down: true })),
+        (8_035, fault(Fault::Heal)),
+    ];
+    replay(&AWAY, 102_476_329, &steps);
+}

@@ -112,7 +112,7 @@ impl Admission {
         let has_admitted =
             |node: &NodeId| *node == me || own.peers.get(node).is_some_and(PeerState::is_up);
         let lacks = (group.contains(&of) || !group.iter().all(has_admitted))
-            && self.provenance.lacks(me, own.versions, &lineage.confirmed);
+            && self.provenance.lacks(own, &lineage.confirmed);
         (lacks || self.provenance.has_left) && !is_planted!(OldStateMerges)
     }
 
@@ -124,7 +124,7 @@ impl Admission {
         let group = groups.iter().find(|(_, members)| members.contains(&peer.node));
         // Until its first contact with this boot, a group has no confirmation from it.
         let is_first = group.is_some_and(|(name, _)| self.met_groups.insert(name.clone()));
-        self.lacks_in_other_groups |= self.provenance.lacks(own.view.me(), own.versions, confirmed)
+        self.lacks_in_other_groups |= self.provenance.lacks(own, confirmed)
             || is_first && self.provenance.has_lacked(own.view.me(), &self.loaded, confirmed);
     }
 

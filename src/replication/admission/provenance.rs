@@ -1,7 +1,7 @@
 //! What a node stores about its data, to judge peers and to be judged by them.
 
 use crate::members::MembershipView;
-use crate::versions::{VersionReports, Versions};
+use crate::versions::VersionReports;
 use crate::wire::vector::{beyond, covers, join, raise};
 use crate::wire::{Confirmation, Confirmed, Lineage, VersionVector, ViewEntry};
 use headcount_base::{NodeId, Replica};
@@ -82,9 +82,10 @@ impl Provenance {
         Lineage { groups, origins: self.origins.clone(), confirmed }
     }
 
-    /// Whether this node, `me`, may have data that was deleted in the `confirmed` batches.
-    pub(crate) fn lacks(&self, me: NodeId, versions: &Versions, confirmed: &Confirmed) -> bool {
-        confirmed.is_lacked_by((me, self.emptied), versions.holds(), versions.may())
+    /// Whether this node may have data that was deleted in the `confirmed` batches.
+    pub(crate) fn lacks(&self, own: VersionReports<'_>, confirmed: &Confirmed) -> bool {
+        let VersionReports { view, versions, .. } = own;
+        confirmed.is_lacked_by((view.me(), self.emptied), versions.holds(), versions.may(), view)
     }
 
     /// Whether this node, `me`, has confirmed batches that were not among those that it `held`.
@@ -161,13 +162,14 @@ impl Confirmed {
         [&self.by_all, &self.by_side].iter().any(|it| it.names(node) && !covers(holds, &it.upto))
     }
 
-    /// Whether a node may have data that was deleted and collected in these batches. The node has
-    /// kept its data since the given incarnation, and has these version vectors.
+    /// Whether a node of this group may have data that was deleted and collected in these batches.
+    /// The node has kept its data since the given incarnation, and has these version vectors.
     pub(crate) fn is_lacked_by(
         &self,
         node: (NodeId, u64),
         holds: &VersionVector,
         may: &VersionVector,
+        view: &MembershipView,
     ) -> bool {
         let by_all = &self.by_all;
         if self.is_beyond(node, holds) {
@@ -176,8 +178,11 @@ impl Confirmed {
         // A node that was not asked may still be fetching. But each state that it has pulled from a
         // member has raised its upper bound to these batches, and it is sent only later batches.
         let last_of = |log: Replica| may.get(&log).max(holds.get(&log)).copied().unwrap_or(0);
+        // Only a round gives it the start of a batch log of its group, however far that log goes.
+        let has_start =
+            |log: &Replica| view.is_in_my_group(log.node_id()) && holds.get(log) > Some(&0);
         let is_old = |(log, seq): (&Replica, &u64)| {
-            log.node_id() != node.0 && (1..=*seq).contains(&last_of(*log))
+            log.node_id() != node.0 && ((1..=*seq).contains(&last_of(*log)) || has_start(log))
         };
         !by_all.names(node)
             && by_all.upto.iter().any(is_old)

@@ -106,7 +106,12 @@ impl Membership {
         if self.view.is_in_my_group(node)
             && let Some((report, entry)) =
                 self.reports(peers, logs).of(node).zip(self.view.get(node))
-            && confirmed.is_lacked_by((node, entry.incarnation), &report.holds, &report.may)
+            && confirmed.is_lacked_by(
+                (node, entry.incarnation),
+                &report.holds,
+                &report.may,
+                &self.view,
+            )
         {
             effects.push(PeerEffect::HangUp(node, "the peer has old data".to_owned()));
         }
