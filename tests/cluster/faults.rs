@@ -1,4 +1,4 @@
-//! Nodes that are killed, paused or partitioned, or whose clocks are wrong.
+//! Nodes that are killed, lost, paused or partitioned, or whose clocks are wrong.
 
 mod campaign;
 mod clock_jump;
@@ -7,3 +7,4 @@ pub mod cuts;
 mod load;
 mod namespaces;
 mod pauses;
+mod recovery;

@@ -1,7 +1,6 @@
-//! The subcommands that inspect, change or repair a cluster.
+//! The subcommands that inspect, change or back up a cluster.
 
 pub mod backups;
 mod demo;
 pub mod overview;
 mod rebalance;
-mod recovery;

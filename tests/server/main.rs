@@ -8,6 +8,7 @@ mod config;
 mod differential;
 mod durability;
 mod http;
+mod lanes;
 mod manual;
 mod memory;
 mod process;

@@ -14,16 +14,21 @@ use headcount_needs::needs;
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
+use crate::lanes::in_lanes;
 use crate::support::{Kind, Server, eventually, print, words};
 use connections::Connections;
 use file::{Block, Rules, Step};
 use headcount_client::{Client, Reply};
 use headcount_command::registry;
 
+/// Number of servers that share the files, many of which wait for a deadline or a timeout.
+const LANES: usize = 4;
+
 #[test]
 fn headcount_answers_as_the_transcripts_say() {
-    replay_all(&Server::headcount(&[]), &[], false);
+    replay_all(|| Server::headcount(&[]), &[], false);
 }
 
 /// Leaves out files that show the memory of deleted keys, which a log keeps until the deletion is
@@ -34,14 +39,14 @@ fn with_a_log_it_answers_the_same() {
     let of_memory =
         ["hyperloglog/pfdebug.txt", "keys/scan.txt", "server/debug.txt", "server/memory.txt"];
     let flags = ["--appendonly", "yes", "--linearizable-prefix", "exact:"];
-    replay_all(&Server::headcount(&flags), &of_memory, false);
+    replay_all(|| Server::headcount(&flags), &of_memory, false);
 }
 
 #[needs("redis-server")]
 #[test]
 fn redis_answers_as_the_transcripts_say() {
     let update = std::env::var("UPDATE_EXPECT").is_ok_and(|server| server == "redis");
-    replay_all(&Server::redis(&[]), &[], update);
+    replay_all(|| Server::redis(&[]), &[], update);
 }
 
 /// Checks that each command and subcommand occurs in some transcript.
@@ -67,26 +72,31 @@ fn every_command_has_a_transcript() {
     assert!(silent.is_empty(), "no transcript says {silent:?}");
 }
 
-fn replay_all(server: &Server, without: &[&str], update: bool) {
+fn replay_all(start: impl Fn() -> Server + Sync, without: &[&str], update: bool) {
     let wanted = std::env::var("TRANSCRIPT").unwrap_or_default();
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/transcripts");
-    let (mut replayed, mut failures) = (0, Vec::new());
-    for path in transcripts(&root) {
-        let name = path.strip_prefix(&root).expect("below").display().to_string();
-        if !name.contains(&wanted) || without.contains(&name.as_str()) {
-            continue;
+    let (paths, next) = (transcripts(&root), AtomicUsize::new(0));
+    let lanes = in_lanes(LANES, || {
+        let (server, mut replayed, mut failures) = (start(), 0, Vec::new());
+        while let Some(path) = paths.get(next.fetch_add(1, Relaxed)) {
+            let name = path.strip_prefix(&root).expect("below").display().to_string();
+            if !name.contains(&wanted) || without.contains(&name.as_str()) {
+                continue;
+            }
+            let mut blocks = file::parse(&fs::read_to_string(path).expect("a transcript"));
+            let mut replay = Replay::new(&server, &name, update);
+            replay.run(&mut blocks);
+            replayed += replay.steps;
+            failures.append(&mut replay.failures);
+            if update {
+                fs::write(path, file::print(&blocks)).expect("a transcript to write");
+            }
         }
-        let text = fs::read_to_string(&path).expect("a transcript");
-        let mut blocks = file::parse(&text);
-        let mut replay = Replay::new(server, &name, update);
-        replay.run(&mut blocks);
-        replayed += replay.steps;
-        failures.append(&mut replay.failures);
-        if update {
-            fs::write(&path, file::print(&blocks)).expect("a transcript to write");
-        }
-    }
-    println!("{replayed} commands replayed against {:?}", server.kind);
+        (replayed, failures)
+    });
+    let replayed: usize = lanes.iter().map(|(replayed, _)| replayed).sum();
+    let failures: Vec<String> = lanes.into_iter().flat_map(|(_, failures)| failures).collect();
+    println!("{replayed} commands replayed");
     assert!(replayed > 0, "no transcript has {wanted:?} in its path");
     assert!(failures.is_empty(), "{} differ:\n\n{}", failures.len(), failures.join("\n\n"));
 }

@@ -5,13 +5,18 @@ mod costs;
 mod samples;
 mod wrapper;
 
+use crate::lanes::in_lanes;
 use crate::support::{Server, eventually, print};
 use crate::topology::{Cluster, NEAR, Topology, ask};
 use headcount_client::{Client, Reply};
 use headcount_command::registry;
 use samples::{Request, Sample, entry, keys, parse};
 use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use wrapper::{LIBRARY, NESTINGS, Wrapper, wrap};
+
+/// Number of clusters that share the samples.
+const LANES: usize = 2;
 
 /// The wrappers within which users with few permissions are tried.
 const WITH_USERS: &[&[Wrapper]] =
@@ -37,18 +42,25 @@ fn through_another_group() {
 }
 
 fn try_all(topology: Topology) {
-    let cluster = Cluster::start(topology);
-    let mut trial = Trial::new(&cluster);
     let (keyless, keyed): (Vec<_>, Vec<_>) =
         samples::all().into_iter().partition(|sample| keys(&sample.request).is_empty());
-    for sample in &keyed {
-        trial.compare(sample, NESTINGS);
-        trial.inspect(sample);
-        trial.restrict(sample);
-        trial.damage(sample);
-    }
-    keyless.iter().for_each(|sample| trial.survive(sample));
-    assert!(trial.failures.is_empty(), "{}", trial.failures.join("\n"));
+    let (next_keyed, next_keyless) = (AtomicUsize::new(0), AtomicUsize::new(0));
+    let failures = in_lanes(LANES, || {
+        let cluster = Cluster::start(topology);
+        let mut trial = Trial::new(&cluster);
+        while let Some(sample) = keyed.get(next_keyed.fetch_add(1, Relaxed)) {
+            trial.compare(sample, NESTINGS);
+            trial.inspect(sample);
+            trial.restrict(sample);
+            trial.damage(sample);
+        }
+        while let Some(sample) = keyless.get(next_keyless.fetch_add(1, Relaxed)) {
+            trial.survive(sample);
+        }
+        trial.failures
+    });
+    let failures = failures.concat();
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 
 struct Trial<'c> {

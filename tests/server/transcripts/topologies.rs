@@ -7,7 +7,6 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use std::thread;
 
 use headcount_client::Reply;
 use rand::rngs::StdRng;
@@ -18,6 +17,7 @@ use super::connections::{Connections, TAG};
 use super::plan::{PlannedStep, plan};
 use super::{file, matching, transcripts, wait_until_alone};
 use crate::differential::from_env;
+use crate::lanes::in_lanes;
 use crate::support::show;
 use crate::topology::exceptions::{self, Treatment};
 use crate::topology::faults::{Effect, Fault};
@@ -110,10 +110,7 @@ fn replay_all(topology: Topology, share: f64) {
         lane.place(Slots::Far);
         report
     };
-    let reports: Vec<Report> = thread::scope(|scope| {
-        let lanes: Vec<_> = (0..LANES).map(|_| scope.spawn(run_lane)).collect();
-        lanes.into_iter().map(|lane| lane.join().expect("a lane that ends")).collect()
-    });
+    let reports = in_lanes(LANES, run_lane);
     let sum = |count: fn(&Report) -> usize| reports.iter().map(count).sum::<usize>();
     let (steps, spread, faults) = (sum(|it| it.steps), sum(|it| it.spread), sum(|it| it.faults));
     println!("{topology:?}: {steps} commands, {spread} not kept to one node, {faults} faults");

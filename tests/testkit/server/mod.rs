@@ -106,10 +106,15 @@ impl Server {
         self.process.has_ended()
     }
 
-    /// The text of one INFO field.
+    /// The text of one INFO field. Tests poll it, so the costly sections are only asked for if the
+    /// default ones lack the field.
     pub fn info(&self, field: &str) -> Option<String> {
-        let info = print::text(&self.connect_early().call(&["INFO", "everything"]).expect("INFO"));
-        info.lines().find_map(|line| Some(line.strip_prefix(field)?.strip_prefix(':')?.to_owned()))
+        let mut client = self.connect_early();
+        ["default", "everything"].into_iter().find_map(|sections| {
+            let info = print::text(&client.call(&["INFO", sections]).expect("INFO"));
+            let value = info.lines().find_map(|line| line.strip_prefix(field)?.strip_prefix(':'));
+            value.map(str::to_owned)
+        })
     }
 
     /// The Redis version that the server reports, such as (7, 2).

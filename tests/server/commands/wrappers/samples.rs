@@ -4,6 +4,7 @@ use crate::support::words;
 use headcount_command::Args;
 use headcount_command::registry::{self, CommandEntry};
 use headcount_resp::Words;
+use std::sync::LazyLock;
 
 pub type Request = Vec<Vec<u8>>;
 
@@ -73,7 +74,9 @@ pub fn reset(keys: &Request) -> Vec<Request> {
     if keys[..] == parse("@string") {
         requests.extend([parse("SELECT 1"), delete, parse("SELECT 0")]);
     }
-    requests.extend(FIXTURES.iter().map(|line| parse(line)).filter(|it| keys.contains(&it[1])));
+    static PARSED: LazyLock<Vec<Request>> =
+        LazyLock::new(|| FIXTURES.iter().map(|line| parse(line)).collect());
+    requests.extend(PARSED.iter().filter(|it| keys.contains(&it[1])).cloned());
     if keys.contains(&parse("@stream")[0]) {
         requests.extend(GROUP.map(parse));
     }
