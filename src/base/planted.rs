@@ -18,11 +18,11 @@ pub enum Bug {
     MajorityCollects,
     /// DEL writes the base register instead of resetting it.
     DelWritesBase,
-    /// A key has a single incarnation, whatever its deadlines.
-    SingleIncarnation,
-    /// An incarnation never takes the deadline of an offer, or of another incarnation.
+    /// A key has a single generation, whatever its deadlines.
+    SingleGeneration,
+    /// A generation never takes the deadline of an offer, or of another generation.
     DeadlineNotAdopted,
-    /// An expired incarnation is merged with one of the same id that was created later.
+    /// An expired generation is merged with one of the same id that was created later.
     ExpiredKeyJoinsNew,
     /// A write that keeps the deadline of a member counts as setting it.
     KeptDeadlineRestamped,
@@ -53,7 +53,7 @@ pub enum Bug {
     GapCollects,
     /// A version report is sent ahead of the batches that it covers (R2).
     ReportOvertakes,
-    /// An expired key incarnation is dropped before all members have marked it (R5).
+    /// An expired key generation is dropped before all members have marked it (R5).
     DroppedBeforeStable,
     /// A node reports batches that it has only in memory (R7).
     ReportedBeforeDurable,

@@ -15,7 +15,7 @@ pub(super) struct CanonicalForm {
 /// markers of collections.
 #[derive(Clone, Copy)]
 pub(super) enum Marker {
-    Incarnation = 0,
+    Generation = 0,
     Deadline = 1,
     Counter = 2,
     Base = 3,
@@ -43,19 +43,19 @@ impl CanonicalForm {
         }
     }
 
-    /// Begins an incarnation. `created` is the stamp at which its value was created or last set.
+    /// Begins a generation. `created` is the stamp at which its value was created or last set.
     ///
     /// A PERSIST after that stamp is included, because it has to win over deadlines that are still
     /// in flight. An earlier removal of the deadline was replicated together with the value, so it
     /// is left out. Limits have no such stamp and accept no PERSIST: a removed deadline there is
     /// the remnant of a deleted key, which other nodes may have collected.
-    pub(crate) fn incarnation(
+    pub(crate) fn generation(
         &mut self,
         id: Tag,
         deadline: &DeadlineRegister,
         created: Option<Stamp>,
     ) {
-        self.mark(Marker::Incarnation);
+        self.mark(Marker::Generation);
         self.tag(id);
         if let Some(at_ms) = deadline.at_ms() {
             self.mark(Marker::Deadline);

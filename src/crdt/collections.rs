@@ -1,4 +1,4 @@
-//! The collections of one incarnation of a key: at most one of each type.
+//! The collections of one generation of a key: at most one of each type.
 
 use super::collection::Value;
 use super::members::FullMembers;
@@ -10,7 +10,7 @@ use headcount_base::{Replica, Stamp};
 
 macro_rules! collections {
     ($($(#[$only:meta])* $field:ident: $value:ty = $kind:ident, $name:literal;)*) => {
-        /// The collections of an incarnation, `None` for each type that it does not have.
+        /// The collections of a generation, `None` for each type that it does not have.
         #[derive(Clone, Debug, Default, PartialEq, Eq)]
         pub struct Collections {
             $($(#[$only])* $field: Option<Box<Collection<$value>>>,)*

@@ -7,11 +7,11 @@ use smallvec::SmallVec;
 /// The cells of a counter, ordered by replica. Most groups have only a few nodes.
 pub type PlainCells = SmallVec<[(Replica, PlainCell); 3]>;
 
-/// A counter with one incarnation that was never set or reset, and whose cells each have an
+/// A counter with one generation that was never set or reset, and whose cells each have an
 /// increment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Count {
-    /// The id of the incarnation.
+    /// The id of the generation.
     pub id: Tag,
     pub deadline: DeadlineRegister,
     /// The stamp at which the key became a string.
@@ -20,7 +20,7 @@ pub struct Count {
 }
 
 impl Count {
-    /// The count of an incarnation with this counter; `None` if that holds anything else.
+    /// The count of a generation with this counter; `None` if that holds anything else.
     pub fn of(id: Tag, deadline: DeadlineRegister, counter: &Counter) -> Option<Count> {
         let has_base = *counter.base() != Register::default();
         if has_base || counter.has_floats() || counter.has_overlays() || counter.cells().len() == 0
@@ -66,7 +66,7 @@ impl Count {
         }
     }
 
-    /// Merges another state of the same incarnation. Returns whether anything has changed.
+    /// Merges another state of the same generation. Returns whether anything has changed.
     pub fn merge(&mut self, other: &Count) -> bool {
         let before = (self.deadline, self.created);
         self.deadline.merge(&other.deadline);

@@ -1,4 +1,4 @@
-//! Deadlines of the incarnations of a key.
+//! Deadlines of the generations of a key.
 
 use headcount_base::{Stamp, Tag};
 
@@ -53,7 +53,7 @@ impl DeadlineRegister {
         self.is_past(stamp.ms()) && stamp > self.tag.stamp
     }
 
-    /// Whether this is one of the deadlines with these sorted tags. Several incarnations can share
+    /// Whether this is one of the deadlines with these sorted tags. Several generations can share
     /// a tag, and it stays in those whose deadline was reset.
     #[inline]
     pub fn is_among(&self, tags: &[Tag]) -> bool {

@@ -69,7 +69,7 @@ impl ListWriter {
         &self.write
     }
 
-    fn mark(&mut self) -> ElementId {
+    fn next_id(&mut self) -> ElementId {
         let nth = self.elements;
         self.elements += 1;
         ElementId { tag: self.write.tag, nth }
@@ -81,7 +81,7 @@ impl ListWriter {
             End::Left => list.name_at(0),
             End::Right => list.name_at(list.count().wrapping_sub(1)),
         };
-        position::pushed(end, last.as_deref(), self.mark())
+        position::pushed(end, last.as_deref(), self.next_id())
     }
 
     /// The position of an element that is inserted beside the one at `index`.
@@ -91,7 +91,7 @@ impl ListWriter {
             Side::After => (Some(index), index.checked_add(1)),
         };
         let at = |index: Option<usize>| list.name_at(index?);
-        position::inserted(at(left).as_deref(), at(right).as_deref(), self.mark())
+        position::inserted(at(left).as_deref(), at(right).as_deref(), self.next_id())
     }
 
     /// The position of an element that replaces the one at `index`; `None` if there is none.
@@ -99,7 +99,7 @@ impl ListWriter {
         let old = list.name_at(index)?;
         let at = |index: Option<usize>| list.name_at(index?);
         let (left, right) = (at(index.checked_sub(1)), at(index.checked_add(1)));
-        Some(position::replaced(&old, left.as_deref(), right.as_deref(), self.mark()))
+        Some(position::replaced(&old, left.as_deref(), right.as_deref(), self.next_id()))
     }
 }
 
@@ -157,8 +157,8 @@ impl List {
         list
     }
 
-    /// Joins the elements of all unexpired incarnations of a key. They keep their positions.
-    pub fn of_all_incarnations(key: &Key, now_ms: u64) -> List {
+    /// Joins the elements of all unexpired generations of a key. They keep their positions.
+    pub fn of_all_generations(key: &Key, now_ms: u64) -> List {
         let mut all = List::default();
         key.members(now_ms).for_each(|list: &List| {
             all.merge(&list.without_context(), Tombstones::Drop);
@@ -174,7 +174,7 @@ impl Value for ListElement {
     type Series = ();
 
     fn joined(key: &Key, write: &Write) -> Box<List> {
-        let all = List::of_all_incarnations(key, write.now_ms);
+        let all = List::of_all_generations(key, write.now_ms);
         Box::new(List::of_elements(all.created(), write, all.elements(0..all.len())))
     }
 }

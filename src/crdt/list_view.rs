@@ -10,7 +10,7 @@ pub enum ListView<'a> {
     One(&'a List),
     Packed(&'a Packed<ListElement>),
     Long(&'a LongList),
-    /// The joined elements of several incarnations. These coexist if nodes disagreed on whether the
+    /// The joined elements of several generations. These coexist if nodes disagreed on whether the
     /// key's deadline had passed.
     Joined(Box<List>),
 }
@@ -21,7 +21,7 @@ impl<'a> ListView<'a> {
         let mut lists = key.members::<ListElement>(now_ms);
         match (lists.next(), lists.next()) {
             (Some(only), None) => ListView::One(only),
-            _ => ListView::Joined(Box::new(List::of_all_incarnations(key, now_ms))),
+            _ => ListView::Joined(Box::new(List::of_all_generations(key, now_ms))),
         }
     }
 

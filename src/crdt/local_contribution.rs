@@ -4,7 +4,7 @@ use headcount_base::Stamp;
 use headcount_base::decimal::Decimal;
 use serde::{Deserialize, Serialize};
 
-/// A copy of one replica's counter cells in the newest incarnation of a key. The default value, all
+/// A copy of one replica's counter cells in the newest generation of a key. The default value, all
 /// zeros, means that the replica has no cells there.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LocalContribution {

@@ -62,12 +62,12 @@ pub trait Members {
         !self.is_empty()
     }
 
-    /// The fingerprint of a key whose only incarnation holds this collection and nothing else.
+    /// The fingerprint of a key whose only generation holds this collection and nothing else.
     fn fingerprint(&self, id: Tag, deadline: &DeadlineRegister, name: &[u8], now_ms: u64) -> u64 {
         let mut form = CanonicalForm::new();
         if !self.is_empty() && !deadline.is_past(now_ms) {
             let created = self.kind().rules().has_creation_stamp.then(|| self.created());
-            form.incarnation(id, deadline, created);
+            form.generation(id, deadline, created);
             form.collection(self.kind(), self.created(), self.digest());
         }
         form.fingerprint(name)

@@ -102,7 +102,7 @@ pub(super) fn unpack_sum(from: &Unpacker<'_>) -> Counter {
     counter
 }
 
-/// Adds a packed field to the [`StringParts`] that are collected from several incarnations.
+/// Adds a packed field to the [`StringParts`] that are collected from several generations.
 pub(super) fn add_to<'a>(from: &Unpacker<'a>, reading: &mut StringParts<'a>) {
     let mut reader = from.reader();
     match from.value.kind {

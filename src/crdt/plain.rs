@@ -3,11 +3,11 @@
 use super::{Collections, Counter, CounterCell, DeadlineRegister, Key};
 use headcount_base::{Replica, Stamp, Tag};
 
-/// The commonest shape of a key: one incarnation with a string, which a single replica has
+/// The commonest shape of a key: one generation with a string, which a single replica has
 /// written, incremented or both, and of which nothing is reset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Plain<'a> {
-    /// The id of the incarnation.
+    /// The id of the generation.
     pub id: Tag,
     /// The deadline, which any replica may have written.
     pub deadline: DeadlineRegister,

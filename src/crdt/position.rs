@@ -1,9 +1,9 @@
 //! Positions of list elements: byte strings that sort in the order of the elements, the same on
 //! every node (fractional indexing).
 //!
-//! Each position ends in a unique *mark* ([`ElementId`]): the stamp and replica of the write, and
+//! Each position ends in a unique *id* ([`ElementId`]): the stamp and replica of the write, and
 //! the number of the element within that write. The position of a pushed element is one byte and
-//! its mark, so elements pushed on the right sort by stamp, whichever node pushed them. On the left
+//! its id, so elements pushed on the right sort by stamp, whichever node pushed them. On the left
 //! all bits are inverted, so later elements sort further left. An element inserted between two
 //! others has a prefix that sorts between their positions.
 //!
@@ -22,14 +22,14 @@ type Bytes = SmallVec<[u8; 48]>;
 /// the right.
 const LEFT: u8 = 0x40;
 const RIGHT: u8 = 0xC0;
-/// The length of the unique mark at the end of a position.
-const MARK_BYTES: usize = 20;
+/// The length of the unique id at the end of a position.
+const ID_BYTES: usize = 20;
 /// Prefixes between two positions are computed in digits of this many bytes, which leaves room for
 /// billions of insertions before a position needs another digit.
 const DIGIT_BYTES: usize = 8;
 const STEP: u128 = 1 << 32;
 
-/// The unique mark of the `nth` element of a write.
+/// The unique id of the `nth` element of a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct ElementId {
     pub(crate) tag: Tag,
@@ -37,8 +37,8 @@ pub(super) struct ElementId {
 }
 
 impl ElementId {
-    fn bytes(self) -> [u8; MARK_BYTES] {
-        let mut bytes = [0; MARK_BYTES];
+    fn bytes(self) -> [u8; ID_BYTES] {
+        let mut bytes = [0; ID_BYTES];
         bytes[..8].copy_from_slice(&self.tag.stamp.0.to_be_bytes());
         bytes[8..12].copy_from_slice(&self.tag.replica.node.to_be_bytes());
         bytes[12..16].copy_from_slice(&self.tag.replica.epoch.to_be_bytes());
@@ -49,16 +49,16 @@ impl ElementId {
 
 /// The position of an element that is pushed at an end, where `last` is the outermost position so
 /// far.
-pub(super) fn pushed(end: End, last: Option<&[u8]>, mark: ElementId) -> Name {
+pub(super) fn pushed(end: End, last: Option<&[u8]>, id: ElementId) -> Name {
     let mut name = Bytes::new();
     match end {
         End::Right => {
             name.push(RIGHT);
-            name.extend_from_slice(&mark.bytes());
+            name.extend_from_slice(&id.bytes());
         }
         End::Left => {
             name.push(LEFT);
-            name.extend(mark.bytes().map(|byte| !byte));
+            name.extend(id.bytes().map(|byte| !byte));
         }
     }
     let is_outside = last.is_none_or(|last| match end {
@@ -69,26 +69,26 @@ pub(super) fn pushed(end: End, last: Option<&[u8]>, mark: ElementId) -> Name {
     // made-up positions.
     match end {
         _ if is_outside => Name::from_slice(&name),
-        End::Right => marked(between(last, None), mark),
-        End::Left => marked(between(None, last), mark),
+        End::Right => with_id(between(last, None), id),
+        End::Left => with_id(between(None, last), id),
     }
 }
 
 /// The stamp of the write that has added the element at a position.
 pub fn position_stamp(position: &[u8]) -> Stamp {
-    let Some((prefix, mark)) = position.split_last_chunk::<MARK_BYTES>() else {
+    let Some((prefix, id)) = position.split_last_chunk::<ID_BYTES>() else {
         return Stamp::NEVER;
     };
-    let stamp = mark.first_chunk().map_or(0, |bytes| u64::from_be_bytes(*bytes));
+    let stamp = id.first_chunk().map_or(0, |bytes| u64::from_be_bytes(*bytes));
     Stamp(if prefix == [LEFT] { !stamp } else { stamp })
 }
 
 /// The position of an element between two neighbours, where `None` is the end of the list.
-pub(super) fn inserted(left: Option<&[u8]>, right: Option<&[u8]>, mark: ElementId) -> Name {
+pub(super) fn inserted(left: Option<&[u8]>, right: Option<&[u8]>, id: ElementId) -> Name {
     match (left, right) {
-        (_, None) => pushed(End::Right, left, mark),
-        (None, _) => pushed(End::Left, right, mark),
-        (left, right) => marked(between(left, right), mark),
+        (_, None) => pushed(End::Right, left, id),
+        (None, _) => pushed(End::Left, right, id),
+        (left, right) => with_id(between(left, right), id),
     }
 }
 
@@ -98,17 +98,17 @@ pub(super) fn replaced(
     old: &[u8],
     left: Option<&[u8]>,
     right: Option<&[u8]>,
-    mark: ElementId,
+    id: ElementId,
 ) -> Name {
     // An inserted element's prefix is reused. A pushed element has none, so its whole position
     // becomes the prefix.
-    let prefix = match old.len().checked_sub(MARK_BYTES) {
+    let prefix = match old.len().checked_sub(ID_BYTES) {
         Some(len @ 2..) => &old[..len],
         _ => old,
     };
-    let name = marked(Bytes::from_slice(prefix), mark);
+    let name = with_id(Bytes::from_slice(prefix), id);
     let fits = left.is_none_or(|left| *left < *name) && right.is_none_or(|right| *name < *right);
-    if fits { name } else { inserted(left, right, mark) }
+    if fits { name } else { inserted(left, right, id) }
 }
 
 // The first byte of a shortened position of two bytes or more says what follows.
@@ -131,12 +131,12 @@ const SHORT_LEFT: u8 = 0x80;
 
 /// Appends an element's position without the parts that the tag of its dot provides.
 pub(super) fn shorten(name: &[u8], latest: Tag, out: &mut Vec<u8>) {
-    let inverted = |end: &[u8; MARK_BYTES]| end.map(|byte| !byte);
-    let (kind, end) = match name.split_last_chunk::<MARK_BYTES>() {
+    let inverted = |end: &[u8; ID_BYTES]| end.map(|byte| !byte);
+    let (kind, end) = match name.split_last_chunk::<ID_BYTES>() {
         Some(([LEFT], end)) => (PUSHED_LEFT, inverted(end)),
         Some(([RIGHT], end)) => (PUSHED_RIGHT, *end),
         Some((_, end)) => (INSERTED, *end),
-        None => (WHOLE, [0; MARK_BYTES]),
+        None => (WHOLE, [0; ID_BYTES]),
     };
     let nth = end.last_chunk().map_or(0, |nth| u32::from_be_bytes(*nth));
     if kind == WHOLE || (ElementId { tag: latest, nth }).bytes() != end {
@@ -145,7 +145,7 @@ pub(super) fn shorten(name: &[u8], latest: Tag, out: &mut Vec<u8>) {
         out.extend([WHOLE, WHOLE]);
         return out.extend_from_slice(name);
     }
-    let prefix = &name[..name.len() - MARK_BYTES];
+    let prefix = &name[..name.len() - ID_BYTES];
     if let Some((kind, numbers)) = replacement(prefix, latest).filter(|_| nth == 0) {
         out.push(kind);
         return numbers.into_iter().for_each(|number| put_varint(out, number));
@@ -189,7 +189,7 @@ fn restore_replacement(kind: u8, numbers: &[u8], latest: Tag) -> Name {
     let [age_ms, count] = [(); 2].map(|()| reader.varint().unwrap_or_default());
     let stamp = Stamp::new(latest.stamp.ms().wrapping_sub(age_ms), count).unwrap_or_default();
     let prefix = Bytes::from_slice(&replaced_position(kind, stamp, latest));
-    marked(prefix, ElementId { tag: latest, nth: 0 })
+    with_id(prefix, ElementId { tag: latest, nth: 0 })
 }
 
 /// Restores the position that [`shorten`] has shortened.
@@ -205,16 +205,16 @@ pub(super) fn restore(short: &[u8], latest: Tag) -> Name {
             (*kind, u32::from_le_bytes(*nth), prefix)
         }
     };
-    let mark = ElementId { tag: latest, nth };
+    let id = ElementId { tag: latest, nth };
     match kind {
-        PUSHED_RIGHT => pushed(End::Right, None, mark),
-        PUSHED_LEFT => pushed(End::Left, None, mark),
-        _ => marked(Bytes::from_slice(prefix), mark),
+        PUSHED_RIGHT => pushed(End::Right, None, id),
+        PUSHED_LEFT => pushed(End::Left, None, id),
+        _ => with_id(Bytes::from_slice(prefix), id),
     }
 }
 
-fn marked(mut prefix: Bytes, mark: ElementId) -> Name {
-    prefix.extend_from_slice(&mark.bytes());
+fn with_id(mut prefix: Bytes, id: ElementId) -> Name {
+    prefix.extend_from_slice(&id.bytes());
     Name::from_slice(&prefix)
 }
 
@@ -267,8 +267,8 @@ fn digit(name: &[u8], at: usize) -> u64 {
 
 /// The time at which an element was inserted between two others; 0 if it was pushed.
 fn inserted_at(name: Option<&[u8]>) -> u64 {
-    let inserted = name.filter(|name| name.len() > 1 + MARK_BYTES);
-    inserted.map_or(0, |name| digit(name, name.len() - MARK_BYTES))
+    let inserted = name.filter(|name| name.len() > 1 + ID_BYTES);
+    inserted.map_or(0, |name| digit(name, name.len() - ID_BYTES))
 }
 
 #[cfg(test)]
@@ -277,14 +277,14 @@ mod tests {
     use headcount_base::{Replica, Stamp};
     use proptest::prelude::*;
 
-    fn mark(stamp: u64, node: u32, nth: u32) -> ElementId {
+    fn id(stamp: u64, node: u32, nth: u32) -> ElementId {
         ElementId { tag: Tag::new(Stamp(stamp), Replica { node, epoch: 7 }), nth }
     }
 
     #[test]
     fn pushes_sort_by_their_stamps() {
-        let right = |stamp, node, nth| pushed(End::Right, None, mark(stamp, node, nth));
-        let left = |stamp, node, nth| pushed(End::Left, None, mark(stamp, node, nth));
+        let right = |stamp, node, nth| pushed(End::Right, None, id(stamp, node, nth));
+        let left = |stamp, node, nth| pushed(End::Left, None, id(stamp, node, nth));
         assert!(right(1, 9, 0) < right(1, 9, 1) && right(1, 9, 1) < right(2, 1, 0));
         assert!(left(1, 9, 0) > left(1, 9, 1) && left(1, 9, 1) > left(2, 1, 0));
         assert!(left(1, 1, 0) < right(1, 1, 0));
@@ -293,20 +293,20 @@ mod tests {
 
     #[test]
     fn a_push_is_at_the_end_whatever_is_there() {
-        let far = pushed(End::Right, None, mark(u64::MAX, u32::MAX, u32::MAX));
-        assert!(pushed(End::Right, Some(&far), mark(1, 1, 0)) > far);
-        let far = pushed(End::Left, None, mark(u64::MAX, u32::MAX, u32::MAX));
-        assert!(pushed(End::Left, Some(&far), mark(1, 1, 0)) < far);
+        let far = pushed(End::Right, None, id(u64::MAX, u32::MAX, u32::MAX));
+        assert!(pushed(End::Right, Some(&far), id(1, 1, 0)) > far);
+        let far = pushed(End::Left, None, id(u64::MAX, u32::MAX, u32::MAX));
+        assert!(pushed(End::Left, Some(&far), id(1, 1, 0)) < far);
     }
 
     #[test]
     fn what_is_replaced_often_keeps_a_short_name() {
         let names: Vec<Name> =
-            (1..4).map(|stamp| pushed(End::Right, None, mark(stamp, 1, 0))).collect();
+            (1..4).map(|stamp| pushed(End::Right, None, id(stamp, 1, 0))).collect();
         let (left, right) = (Some(&*names[0]), Some(&*names[2]));
         let mut name = names[1].clone();
         for stamp in 4..10_000 {
-            name = replaced(&name, left, right, mark(stamp, 1, 0));
+            name = replaced(&name, left, right, id(stamp, 1, 0));
             assert!(*names[0] < *name && *name < *names[2] && name.len() <= 41);
         }
     }
@@ -314,8 +314,8 @@ mod tests {
     #[test]
     fn a_replacement_of_a_pushed_element_is_shortened_to_a_few_bytes() {
         for (end, node, most) in [(End::Right, 1, 4), (End::Left, 1, 4), (End::Left, 2, 26)] {
-            let (new, mut short) = (mark(9_000 << 16, 1, 0), Vec::new());
-            let name = replaced(&pushed(end, None, mark((7 << 16) + 3, node, 4)), None, None, new);
+            let (new, mut short) = (id(9_000 << 16, 1, 0), Vec::new());
+            let name = replaced(&pushed(end, None, id((7 << 16) + 3, node, 4)), None, None, new);
             shorten(&name, new.tag, &mut short);
             assert_eq!((restore(&short, new.tag), short.len()), (name, most));
         }
@@ -323,7 +323,7 @@ mod tests {
 
     #[test]
     fn what_is_inserted_in_a_row_keeps_short_names() {
-        let pushed = |end, nth| pushed(end, None, mark(1, 1, nth));
+        let pushed = |end, nth| pushed(end, None, id(1, 1, nth));
         let [first, second, third] = [0, 1, 2].map(|nth| pushed(End::Right, nth));
         let pairs = [
             (&first, &second),
@@ -336,7 +336,7 @@ mod tests {
         {
             let (mut left, mut right) = (first.clone(), last.clone());
             for stamp in 3..20_000 {
-                let name = inserted(Some(&left), Some(&right), mark(stamp << 16, 1, 0));
+                let name = inserted(Some(&left), Some(&right), id(stamp << 16, 1, 0));
                 assert!(left < name && name < right && name.len() <= 52, "{}", name.len());
                 let neighbour = if moves_right { &mut left } else { &mut right };
                 *neighbour = name;
@@ -346,7 +346,7 @@ mod tests {
 
     #[test]
     fn a_shortened_position_comes_back() {
-        let tag = mark(5 << 16, 1, 0).tag;
+        let tag = id(5 << 16, 1, 0).tag;
         let short = |name: &[u8]| {
             let mut short = Vec::new();
             shorten(name, tag, &mut short);
@@ -354,17 +354,17 @@ mod tests {
             short.len()
         };
         for (nth, bytes) in [(0, 0), (1, 1), (127, 1), (128, 5), (u32::MAX, 5)] {
-            let mark = ElementId { tag, nth };
-            let (right, left) = (pushed(End::Right, None, mark), pushed(End::Left, None, mark));
+            let id = ElementId { tag, nth };
+            let (right, left) = (pushed(End::Right, None, id), pushed(End::Left, None, id));
             assert_eq!((short(&right), short(&left)), (bytes, bytes.max(1)));
-            let between = inserted(Some(&left), Some(&right), mark);
-            assert_eq!(short(&between), between.len() - MARK_BYTES + 5);
+            let between = inserted(Some(&left), Some(&right), id);
+            assert_eq!(short(&between), between.len() - ID_BYTES + 5);
         }
         for name in [&b""[..], &[0], &[RIGHT], &[7; 19], &[7; 20], &[7; 21], &[RIGHT; 21]] {
             assert_eq!(short(name), name.len() + 2);
         }
-        short(&pushed(End::Right, None, mark(6, 1, 0)));
-        short(&marked(Bytes::new(), mark(5 << 16, 1, 9)));
+        short(&pushed(End::Right, None, id(6, 1, 0)));
+        short(&with_id(Bytes::new(), id(5 << 16, 1, 9)));
     }
 
     proptest! {
@@ -374,11 +374,11 @@ mod tests {
             let mut names: Vec<Name> = Vec::new();
             for (at, (index, node)) in steps.into_iter().enumerate() {
                 // Stamps repeat, as those of concurrent writes may.
-                let mark = mark(1 + at as u64 / 3, 1 + node, at as u32 % 3);
+                let id = id(1 + at as u64 / 3, 1 + node, at as u32 % 3);
                 let index = index % (names.len() + 1);
                 let left = index.checked_sub(1).map(|at| names[at].clone());
                 let right = names.get(index).cloned();
-                let name = inserted(left.as_deref(), right.as_deref(), mark);
+                let name = inserted(left.as_deref(), right.as_deref(), id);
                 prop_assert!(left.is_none_or(|left| left < name), "{at}");
                 prop_assert!(right.is_none_or(|right| name < right), "{at}");
                 names.insert(index, name);

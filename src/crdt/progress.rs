@@ -14,11 +14,11 @@ pub struct CellProgress {
     pub reset: [u128; 2],
 }
 
-/// The cells of a string, field or score, in all incarnations of its key that have not expired.
+/// The cells of a string, field or score, in all generations of its key that have not expired.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Progress {
     pub cells: Vec<CellProgress>,
-    pub has_one_incarnation: bool,
+    pub has_one_generation: bool,
 }
 
 /// What a counter has of an increment.
@@ -39,9 +39,9 @@ impl CellProgress {
 }
 
 impl Progress {
-    /// Describes a member by its values in all incarnations that have it.
+    /// Describes a member by its values in all generations that have it.
     pub fn of<V: Cancel>(values: &[V]) -> Progress {
-        let mut progress = Progress { cells: Vec::new(), has_one_incarnation: values.len() == 1 };
+        let mut progress = Progress { cells: Vec::new(), has_one_generation: values.len() == 1 };
         values.iter().for_each(|value| value.note_progress(&mut progress));
         progress
     }
@@ -75,8 +75,8 @@ impl Progress {
         match of_writer.clone().find(|cell| cell.opened == opened.stamp) {
             Some(cell) if position <= cell.reset[amount.direction()] => Fate::Reset,
             Some(cell) if position <= cell.counted[amount.direction()] => Fate::Live,
-            // Within an incarnation, a replica opens a cell only once its last one is reset.
-            None if self.has_one_incarnation && of_writer.any(|it| it.opened > opened.stamp) => {
+            // Within a generation, a replica opens a cell only once its last one is reset.
+            None if self.has_one_generation && of_writer.any(|it| it.opened > opened.stamp) => {
                 Fate::Reset
             }
             _ => Fate::Missing,

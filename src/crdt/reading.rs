@@ -35,7 +35,7 @@ impl Visible<'_> {
     }
 }
 
-/// The parts of a string, collected from all its incarnations that have not expired.
+/// The parts of a string, collected from all its generations that have not expired.
 /// [`Self::value`] combines them.
 #[derive(Default)]
 pub struct StringParts<'a> {
@@ -47,7 +47,7 @@ pub struct StringParts<'a> {
     decimal_sum: Option<Decimal>,
     /// Whether there are any increments, even if they add up to 0.
     counted: bool,
-    /// The bits of each incarnation, oldest first. Those of a later incarnation hide those of an
+    /// The bits of each generation, oldest first. Those of a later generation hide those of an
     /// earlier one.
     bits: SmallVec<[&'a BitOverlay; 1]>,
     registers: SmallVec<[&'a RegisterOverlay; 1]>,

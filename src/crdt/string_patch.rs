@@ -43,14 +43,14 @@ impl StringPatch<'_> {
     /// The string of `key` after the change, as a state that can be merged into `key`. Returns
     /// `None` if the patch does not apply.
     pub fn patched(&self, key: &Key) -> Option<Key> {
-        let (incarnation, string) = key.incarnations().iter().find_map(|incarnation| {
-            let (tag, string) = incarnation.counter().base().get()?;
-            self.applies_to(tag).then_some((incarnation, string))
+        let (generation, string) = key.generations().iter().find_map(|generation| {
+            let (tag, string) = generation.counter().base().get()?;
+            self.applies_to(tag).then_some((generation, string))
         })?;
         let mut string = string.to_vec();
         let plain = |string| Plain {
-            id: incarnation.id(),
-            deadline: *incarnation.deadline(),
+            id: generation.id(),
+            deadline: *generation.deadline(),
             replica: self.replica,
             created: self.stamp,
             base: Some(string),

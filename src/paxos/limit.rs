@@ -1,6 +1,6 @@
 //! LIMIT, the steps of MLIMIT, and CL.THROTTLE on a register.
 //!
-//! Every linearizable key is a string, so a limit is one too. It begins with [`MARK`]. The
+//! Every linearizable key is a string, so a limit is one too. It begins with [`PREFIX`]. The
 //! reservations follow, each with its expiry time, its amount, and its holder: 0, or 1 and the
 //! name. The key expires with its last reservation.
 
@@ -13,7 +13,7 @@ use headcount_base::limit::{LimitAnswer, LimitRequest, LimitUsage, Reservation};
 use headcount_base::number::parse_i64;
 
 /// The prefix of an encoded limit. It is not valid UTF-8, so ordinary strings do not begin with it.
-const MARK: &[u8] = b"\xffLIMIT\x01";
+const PREFIX: &[u8] = b"\xffLIMIT\x01";
 
 struct HeldReservation<'v> {
     reservation: Reservation,
@@ -201,7 +201,7 @@ fn integers(numbers: impl IntoIterator<Item = i64>) -> Reply {
 }
 
 fn encode(held: &[HeldReservation<'_>]) -> Vec<u8> {
-    let mut out = MARK.to_vec();
+    let mut out = PREFIX.to_vec();
     for HeldReservation { reservation, name } in held {
         put_varint(&mut out, reservation.expires_at_ms);
         put_varint(&mut out, reservation.amount);
@@ -212,7 +212,7 @@ fn encode(held: &[HeldReservation<'_>]) -> Vec<u8> {
 }
 
 fn read(value: &[u8]) -> Result<Vec<HeldReservation<'_>>, Malformed> {
-    let rest = value.strip_prefix(MARK).ok_or(Malformed("no limit"))?;
+    let rest = value.strip_prefix(PREFIX).ok_or(Malformed("no limit"))?;
     let (mut reader, mut held) = (Reader::new(rest), Vec::new());
     while !reader.is_empty() {
         let reservation = Reservation { expires_at_ms: reader.varint()?, amount: reader.varint()? };

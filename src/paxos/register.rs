@@ -73,7 +73,7 @@ pub enum Fate {
 pub struct Lineage {
     pub(super) versions: VecDeque<Version>,
     /// Attempts up to this version are only known if `versions` lists their ballot. Older entries
-    /// were cut off, or belong to an earlier incarnation of the key that was collected.
+    /// were cut off, or belong to an earlier generation of the key that was collected.
     pub(super) cut_at: Version,
 }
 
@@ -93,7 +93,7 @@ impl Lineage {
         Lineage { versions: VecDeque::new(), cut_at: floor }
     }
 
-    /// Whether the key's current incarnation is known to have begun before `attempt`.
+    /// Whether the key's current generation is known to have begun before `attempt`.
     pub(crate) fn began_before(&self, head: Version, attempt: Version) -> bool {
         let first = self.versions.front().copied().unwrap_or(head);
         first != Version::NONE && first < attempt

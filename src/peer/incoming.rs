@@ -120,7 +120,7 @@ async fn admit(
     mut stream: TcpStream,
     from: SocketAddr,
 ) -> Result<Admitted, ConnectionError> {
-    let is_tunnelled = tunnels::take_mark(&mut stream).await?;
+    let is_tunnelled = tunnels::take_prefix(&mut stream).await?;
     let config = shared.node.config();
     let mut wire = FramedSocket::new(secure::accept(&shared.node, stream).await?);
     let acceptor = HandshakeServer::new(config.cluster_secret.as_bytes(), rand::random());

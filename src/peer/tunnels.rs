@@ -26,7 +26,7 @@ use tokio::time::{sleep, timeout};
 
 /// The byte that a relay sends to the target before those of the origin. Neither a frame nor a TLS
 /// handshake begins with it.
-const MARK: u8 = 0xFA;
+const PREFIX: u8 = 0xFA;
 /// Maximum number of tunnels that a node carries, in all and for one member.
 const CARRIED_MAX: usize = 256;
 const CARRIED_FOR_ONE_MAX: usize = 64;
@@ -85,13 +85,13 @@ async fn reach(
 }
 
 /// Returns whether an accepted connection is the end of a tunnel, and removes the sign of that.
-pub(crate) async fn take_mark(stream: &mut TcpStream) -> io::Result<bool> {
+pub(crate) async fn take_prefix(stream: &mut TcpStream) -> io::Result<bool> {
     let mut first = [0];
-    let is_marked = stream.peek(&mut first).await? == 1 && first == [MARK];
-    if is_marked {
+    let is_tunnel = stream.peek(&mut first).await? == 1 && first == [PREFIX];
+    if is_tunnel {
         stream.read_u8().await?;
     }
-    Ok(is_marked)
+    Ok(is_tunnel)
 }
 
 /// The origins of the tunnels that a node carries, once for each tunnel.
@@ -179,7 +179,7 @@ async fn connect_and_copy(
     let connected = timeout(CONNECT_TIMEOUT, connect_to_peer(&shared.node, &address)).await;
     let mut target = connected.map_err(|_| ConnectionError::Slow)??;
     set_options(&target, config);
-    target.write_u8(MARK).await?;
+    target.write_u8(PREFIX).await?;
     wire.send(&reply).await?;
     let [origin, target] = [wire.into_parts().0, Stream::Tcp(target)].map(|half| {
         set_sending_options(&half, config.cluster_node_timeout_ms.into());

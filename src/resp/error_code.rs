@@ -76,10 +76,11 @@ impl fmt::Display for ErrorCode {
     }
 }
 
-/// Defines errors as `"before" ["mark"] "after"`. An error is recognised by its mark: at the start
-/// of the reply if the mark comes first, and otherwise anywhere in it. The first match counts.
+/// Defines errors as `"before" ["phrase"] "after"`. An error is recognised by its phrase: at the
+/// start of the reply if the phrase comes first, and otherwise anywhere in it. The first match
+/// counts.
 macro_rules! known_errors {
-    ($($(#[$doc:meta])* $name:ident = $($before:literal)? [$mark:literal] $($after:literal)?,)*) => {
+    ($($(#[$doc:meta])* $name:ident = $($before:literal)? [$phrase:literal] $($after:literal)?,)*) => {
         /// An error that its code alone does not identify.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum KnownError {
@@ -87,23 +88,23 @@ macro_rules! known_errors {
         }
 
         impl KnownError {
-            /// Each error with its mark, and whether the mark can be anywhere in a reply.
-            const MARKS: &[(KnownError, &str, bool)] =
-                &[$((KnownError::$name, $mark, !concat!($($before)?).is_empty())),*];
+            /// Each error with its phrase, and whether the phrase can be anywhere in a reply.
+            const PHRASES: &[(KnownError, &str, bool)] =
+                &[$((KnownError::$name, $phrase, !concat!($($before)?).is_empty())),*];
 
             /// Returns the reply, or its beginning if the rest depends on the request.
             pub const fn text(self) -> &'static str {
                 match self {
-                    $(KnownError::$name => concat!($($before,)? $mark $(, $after)?),)*
+                    $(KnownError::$name => concat!($($before,)? $phrase $(, $after)?),)*
                 }
             }
         }
     };
 }
 
-// Released servers and Redis send these marks, so a mark must never change.
+// Released servers and Redis send these phrases, so a phrase must never change.
 known_errors! {
-    // This error comes first because it quotes the request, which may contain any other mark.
+    // This error comes first because it quotes the request, which may contain any other phrase.
     UnknownCommand = ["ERR unknown command"] " '",
     Syntax = ["ERR syntax error"],
     NoSuchDatabase = ["ERR DB index"] " is out of range",
@@ -141,7 +142,7 @@ known_errors! {
     NotFloat = ["ERR value is not a valid float"],
     Overflow = "ERR increment or decrement " ["would overflow"],
     TokenReused = "ERR another command has run " ["under this token"],
-    /// The limit of tokens for linearizable keys has the same mark.
+    /// The limit of tokens for linearizable keys has the same phrase.
     TooManyTokens = "ERR once" ["-tokens-max"] " is reached: the command was not run",
 }
 
@@ -149,12 +150,14 @@ impl KnownError {
     /// Identifies an error, which may be encoded as a reply.
     pub fn of(error: impl AsRef<[u8]>) -> Option<KnownError> {
         let error = without_sign(error.as_ref());
-        let has = |mark: &[u8], is_anywhere| match is_anywhere {
-            true => error.windows(mark.len()).any(|window| window == mark),
-            false => error.starts_with(mark),
+        let has = |phrase: &[u8], is_anywhere| match is_anywhere {
+            true => error.windows(phrase.len()).any(|window| window == phrase),
+            false => error.starts_with(phrase),
         };
-        let mut marks = KnownError::MARKS.iter();
-        marks.find(|(_, mark, is_anywhere)| has(mark.as_bytes(), *is_anywhere)).map(|found| found.0)
+        let mut phrases = KnownError::PHRASES.iter();
+        phrases
+            .find(|(_, phrase, is_anywhere)| has(phrase.as_bytes(), *is_anywhere))
+            .map(|found| found.0)
     }
 
     /// Whether an error is this one.
@@ -180,7 +183,7 @@ mod tests {
 
     #[test]
     fn no_error_is_taken_for_another() {
-        for (error, ..) in KnownError::MARKS {
+        for (error, ..) in KnownError::PHRASES {
             assert_eq!(KnownError::of(error.text()), Some(*error));
         }
         assert!(KnownError::UnknownCommand.matches("ERR unknown command 'would overflow'"));

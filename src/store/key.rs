@@ -29,10 +29,10 @@ pub(super) const REPEATS: &[u8] = b"\0tokens of users\0\0tokens of users\0repeat
 /// reserved in the same way. Stored data of 0.5.0 may have further such sets, which expire unread.
 pub(super) const INTERNAL: &[u8] = b"\0tokens of users\0\0tokens of users\0archive";
 /// The set in [`TOKENS`] that says up to when histories were trimmed, which is reserved too.
-pub(super) const TRIM_MARKS: &[u8] = b"\0tokens of users\0\0tokens of users\0trim marks";
+pub(super) const TRIM_HORIZONS: &[u8] = b"\0tokens of users\0\0tokens of users\0trim marks";
 /// The keys in [`TOKENS`] that have the records of blocking pops, which are reserved too.
 pub(super) const POP_RECORDS: &[u8] = b"\0tokens of users\0\0tokens of users\0pop records";
-pub(super) const POP_MARKS: &[u8] = b"\0tokens of users\0\0tokens of users\0pop marks";
+pub(super) const POP_PROOFS: &[u8] = b"\0tokens of users\0\0tokens of users\0pop marks";
 pub(super) const POP_TENURES: &[u8] = b"\0tokens of users\0\0tokens of users\0pop tenures";
 /// Hidden database of function libraries: each key is a library's name, and its value is the code.
 pub const FUNCTIONS: u16 = u16::MAX - 1;
@@ -47,5 +47,5 @@ pub fn is_hidden(db: u16) -> bool {
 /// change often, so they must not be searched for what ONCE has stored.
 #[inline]
 pub(super) fn may_have_tokens(db: u16, name: &[u8]) -> bool {
-    db == TOKENS && ![POP_RECORDS, POP_MARKS, POP_TENURES].contains(&name)
+    db == TOKENS && ![POP_RECORDS, POP_PROOFS, POP_TENURES].contains(&name)
 }

@@ -38,7 +38,7 @@ fn a_batch_takes_a_small_multiple_of_its_bytes() {
         assert!(taken(&batch) < SLACK_BYTES, "{start:?}");
     }
     let most = |batch: &[u8]| MULTIPLE * batch.len() as u64 + SLACK_BYTES;
-    // As many empty incarnations and slots as fit.
+    // As many empty generations and slots as fit.
     for filling in [0, 1, 8, 16, 32, 64, 33, 0xff] {
         let batch = [&header[..], &vec![filling; 100_000]].concat();
         assert!(taken(&batch) < most(&batch), "{filling}");

@@ -123,7 +123,7 @@ fn an_exclusive_reader_finds_the_sums_exact() {
                     let mut keys = keyspace.open(key, Mode::Exclusive, NOW_MS);
                     let value = keys.add(key, 0).expect("an integer");
                     let state = keys.states().whole(key).expect("it is there");
-                    let slots = state.incarnations()[0].counter().cells();
+                    let slots = state.generations()[0].counter().cells();
                     let slot = slots.map(|(_, slot)| slot.clone()).next().expect("a slot");
                     let (added, subtracted) = (slot.added() as i64, slot.subtracted() as i64);
                     assert_eq!(value, added - subtracted);
@@ -224,7 +224,7 @@ impl Peer {
     }
 
     fn text(&self, db: u16, name: &[u8]) -> Option<Vec<u8>> {
-        let base = self.0.get(&(db, name.to_vec()))?.incarnations()[0].counter().base();
+        let base = self.0.get(&(db, name.to_vec()))?.generations()[0].counter().base();
         base.get().map(|(_, text)| text.to_vec())
     }
 }

@@ -1,5 +1,5 @@
 //! Applications on a cluster with the shipped settings. They judge by the replies alone, and know
-//! nothing of incarnations or merges.
+//! nothing of generations or merges.
 
 mod accounts;
 mod counted;
@@ -126,7 +126,7 @@ fn each_rule_of_expiry_is_needed() {
     use headcount_base::planted::{Bug, plant};
     // The search begins at a seed that has found the defect before.
     for (bug, first) in [
-        (Bug::SingleIncarnation, 0),
+        (Bug::SingleGeneration, 0),
         (Bug::DeadlineNotAdopted, 0),
         (Bug::ExpiredKeyJoinsNew, 198),
         (Bug::ClockNotChecked, 0),

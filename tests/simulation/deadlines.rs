@@ -1,4 +1,4 @@
-//! A deadline ends the incarnation of the key that it was set on, with everything that any node
+//! A deadline ends the generation of the key that it was set on, with everything that any node
 //! wrote to it, and nothing else. A heartbeat keeps the key alive even if no other node has heard
 //! of it.
 

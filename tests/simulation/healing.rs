@@ -70,7 +70,7 @@ fn all_have_the_same_soon_after_a_partition() {
     // the second a node hears of a deadline after it has compared itself with one that removed it.
     // With the third an expired key is deleted, and then revived. With the fourth an empty set with
     // a deadline gets members from a third node while a node catches up. With the fifth an empty
-    // incarnation shares its deadline with a live one. With the sixth the answers of a round
+    // generation shares its deadline with a live one. With the sixth the answers of a round
     // follow a batch that needs a skipped one. With the seventh a hash adopts a deadline that had
     // passed before its last HSET.
     explore_by(

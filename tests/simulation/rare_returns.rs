@@ -11,9 +11,9 @@ use crate::simulator::profiles::{
 use crate::simulator::runner::replay;
 use headcount_crdt::Deadline;
 
-/// Two incarnations of key 10 get one deadline, and a late creation resets it in the second.
+/// Two generations of key 10 get one deadline, and a late creation resets it in the second.
 #[test]
-fn a_live_incarnation_is_not_dropped_with_an_expired_one() {
+fn a_live_generation_is_not_dropped_with_an_expired_one() {
     let steps = [
         (231, on(2, CountFloat { key_id: 3, down: true })),
         (289, on(2, Count { key_id: 13, down: false })),
@@ -130,7 +130,7 @@ fn a_string_that_has_ended_on_one_side_hides_no_earlier_one() {
     replay(&ABSENCES_AND_REMOVALS, 7_642_326, &steps);
 }
 
-/// Nothing can have expired when the last EXPIRE runs, so it belongs to the first incarnation.
+/// Nothing can have expired when the last EXPIRE runs, so it belongs to the first generation.
 #[test]
 fn a_key_expires_by_its_second_deadline_and_is_created_again() {
     let steps = [

@@ -127,7 +127,7 @@ impl Machine {
     fn sizes(&self) -> [usize; 3] {
         let mut deltas = Deltas::new(Stamp::NEVER);
         let state = |name| self.node.keyspace.states().get(0, name).expect("a key");
-        let slots = state(COUNTER).incarnations()[0].counter().cells().len();
+        let slots = state(COUNTER).generations()[0].counter().cells().len();
         deltas.push(0, COUNTER, &state(COUNTER));
         deltas.push(0, SET, &state(SET));
         [deltas.bytes(), self.node.engine.replica_state().record().payload.len(), slots]

@@ -69,10 +69,10 @@ fn what_is_taken_from_a_limit_counts_once() {
     explore("limits", &LIMITS);
 }
 
-/// One node removes a deadline while others see the key expire, so two incarnations exist. A bit
+/// One node removes a deadline while others see the key expire, so two generations exist. A bit
 /// that is cleared then stays cleared when the newer one expires.
 #[test]
-fn a_cleared_bit_does_not_come_back_with_an_older_incarnation() {
+fn a_cleared_bit_does_not_come_back_with_an_older_generation() {
     let typed = |key_id, dice| Command::Typed { key_id, dice, ttl_max_ms: 1_500 };
     let steps = [
         (659, Action::Command(0, typed(33, 8_469_564_032_154_988_651))),
@@ -163,9 +163,9 @@ fn a_deletion_that_saw_half_of_the_plain_registers_removes_none() {
     replay(&TYPES_AWAY, 800_000_153, &steps);
 }
 
-/// A PERSIST and a push at other nodes leave an element in two incarnations of the list.
+/// A PERSIST and a push at other nodes leave an element in two generations of the list.
 #[test]
-fn an_element_is_removed_from_all_incarnations() {
+fn an_element_is_removed_from_all_generations() {
     let typed = |dice| Command::Typed { key_id: 27, dice, ttl_max_ms: 1_500 };
     let steps = [
         (1_418, Action::Command(1, typed(6_823_496_477_120_426_785))),

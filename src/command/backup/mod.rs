@@ -2,8 +2,8 @@
 //! linearizable keys. docs/design/backup.md says how they are used.
 
 mod linearizable;
-mod marks;
 mod moment;
+mod receipts;
 mod tokens;
 
 use super::table::{Command, Flags, Reach, Route};
@@ -12,7 +12,7 @@ use super::{Call, CommandError};
 pub(crate) const ROWS: &[Command] = &[
     moment::BEGIN,
     moment::NEXT,
-    marks::RESTORED,
+    receipts::RESTORED,
     linearizable::DUMP,
     linearizable::RESTORE,
     linearizable::RESTORED,

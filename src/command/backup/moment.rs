@@ -7,7 +7,7 @@ use crate::shared::payload_checks::check_disk;
 use crate::table::Command;
 use crate::{Args, Call, CommandError, ResolvedRequest, registry};
 use headcount_base::{NodeId, UnixMs, key_slot};
-use headcount_crdt::{Incarnation, Key};
+use headcount_crdt::{Generation, Key};
 use headcount_node::Cluster;
 use headcount_replication::{Payload, SlotMap};
 use headcount_resp::Words;
@@ -163,7 +163,7 @@ fn read_page(
 ) -> Result<Vec<EncodedKey>, CommandError> {
     let OpenBackup { reader, payload, slots, remote_writers } = backup;
     // A token's expiry time is set by the node that has run its command.
-    let is_remote = |it: &Incarnation| {
+    let is_remote = |it: &Generation| {
         it.deadline().at_ms().is_some()
             && remote_writers.contains(&it.deadline().tag().replica.node)
     };
@@ -172,7 +172,7 @@ fn read_page(
         let stepped = reader.step(&call.node.keyspace, |db, name, state| {
             let payload = match db {
                 TOKENS if !once_tokens::is_of_once(db, name) => return,
-                TOKENS if state.incarnations().iter().all(is_remote) => return,
+                TOKENS if state.generations().iter().all(is_remote) => return,
                 // Tokens are merged without their origin.
                 TOKENS => Payload { state, ..Payload::default() }.encode(),
                 _ if db != FUNCTIONS && !slots.contains(key_slot(name)) => return,

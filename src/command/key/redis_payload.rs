@@ -50,7 +50,7 @@ pub(crate) fn read_state(payload: &[u8]) -> Result<Payload, PayloadError> {
         Some(state) => Payload::decode(&state)?,
         None => Payload::decode(payload)?,
     };
-    for stream in opened.state.incarnations().iter().filter_map(|it| it.members::<StreamPart>()) {
+    for stream in opened.state.generations().iter().filter_map(|it| it.members::<StreamPart>()) {
         stream.validate()?;
     }
     Ok(opened)

@@ -1,10 +1,10 @@
 //! The cursors of a SCAN that the primaries of the groups execute, one group after the other.
 //!
-//! From its high bits to its low ones, a cursor has the number of a group, a mark, and the cursor
-//! of that group's primary. Each process has the keys in an order of its own, and keys may move to
-//! a group that has been scanned. So the mark depends on the process and on the owners of the
-//! slots, and a scan whose mark no longer fits starts again. SCAN may return a key twice, but must
-//! miss none.
+//! From its high bits to its low ones, a cursor has the number of a group, a signature, and the
+//! cursor of that group's primary. Each process has the keys in an order of its own, and keys may
+//! move to a group that has been scanned. So the signature depends on the process and on the owners
+//! of the slots, and a scan whose signature no longer fits starts again. SCAN may return a key
+//! twice, but must miss none.
 
 use headcount_base::hash::hash_name;
 use headcount_replication::SlotMap;
@@ -12,7 +12,7 @@ use headcount_store::SCAN_CURSOR_BITS;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// With up to 128 groups, cursors stay below 2⁵³, so that clients may hold them in a double.
-const MARK_BITS: u32 = 16;
+const SIGNATURE_BITS: u32 = 16;
 
 /// The groups that a scan goes through.
 pub(crate) struct ScanOrder<'m> {
@@ -64,11 +64,11 @@ impl<'m> ScanOrder<'m> {
 
     fn cursor(&self, group: usize, position: u64) -> u64 {
         let process = if position == 0 { 0 } else { hash_name(b"cursor") };
-        let mark = ((self.owners_hash ^ process) >> (u64::BITS - MARK_BITS)).max(1);
-        ((group as u64) << MARK_BITS | mark) << SCAN_CURSOR_BITS | position
+        let signature = ((self.owners_hash ^ process) >> (u64::BITS - SIGNATURE_BITS)).max(1);
+        ((group as u64) << SIGNATURE_BITS | signature) << SCAN_CURSOR_BITS | position
     }
 }
 
 fn number_of_group(cursor: u64) -> usize {
-    (cursor >> (SCAN_CURSOR_BITS + MARK_BITS)) as usize
+    (cursor >> (SCAN_CURSOR_BITS + SIGNATURE_BITS)) as usize
 }

@@ -11,7 +11,7 @@ use headcount_node::Node;
 
 /// Number of bits that name the process. Cursors stay below 2⁵³, so that clients may hold them in a
 /// double.
-const MARK_BITS: u32 = 53 - CURSOR_BITS;
+const SIGNATURE_BITS: u32 = 53 - CURSOR_BITS;
 
 /// Returns the next cursor and a page of about `count` members. `scan` does the same with the
 /// cursors of the collection.
@@ -24,11 +24,12 @@ pub(crate) fn page<T>(
     if node.cluster.is_none() {
         return scan(cursor, count);
     }
-    // The mark is not 0, so that a cursor without a mark counts as that of another process.
-    let mark = (hash_name(b"cursor") >> (u64::BITS - MARK_BITS)).max(1);
-    let (next, members) = match cursor == 0 || cursor >> CURSOR_BITS == mark {
+    // The signature is not 0, so that a cursor without a signature counts as that of another
+    // process.
+    let signature = (hash_name(b"cursor") >> (u64::BITS - SIGNATURE_BITS)).max(1);
+    let (next, members) = match cursor == 0 || cursor >> CURSOR_BITS == signature {
         true => scan(cursor % (1 << CURSOR_BITS), count),
         false => scan(0, usize::MAX),
     };
-    (if next == 0 { 0 } else { mark << CURSOR_BITS | next }, members)
+    (if next == 0 { 0 } else { signature << CURSOR_BITS | next }, members)
 }

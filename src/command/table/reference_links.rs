@@ -7,7 +7,7 @@ const SECTIONS: &[(&str, &[&str])] = &[
         &["linearizable.dump", "linearizable.restore", "linearizable.restored"],
     ),
     ("reference/backup-commands.md#one-moment", &["backup.begin", "backup.next"]),
-    ("reference/backup-commands.md#marks-of-restores", &["backup.restored"]),
+    ("reference/backup-commands.md#receipts-of-restores", &["backup.restored"]),
     ("reference/backup-commands.md#tokens", &["tokens.dump", "tokens.restore"]),
     (
         "reference/cluster-commands.md#cluster-cancelslotmigrations",

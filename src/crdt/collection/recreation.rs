@@ -24,7 +24,7 @@ pub(super) const CREATED_LATER: Replica = Replica::reserved(4);
 /// A stamp that tells peers why a value was reset. It is stored as the dead dot of a reserved
 /// replica, so it merges by maximum, and is collected once all members have the reset.
 #[derive(Clone, Copy)]
-enum Mark {
+enum Reason {
     /// The deadline after which the member was last created again.
     ExpiredAt = 0,
     /// When that deadline was set.
@@ -53,18 +53,18 @@ pub struct Ages {
 }
 
 impl<V: Value> Member<V> {
-    fn mark(&self, mark: Mark) -> Option<Stamp> {
+    fn reason(&self, reason: Reason) -> Option<Stamp> {
         let mut reserved = self.dots().iter().rev().take_while(|it| it.replica.is_for_deadlines());
-        reserved.find(|dot| dot.replica == Replica::reserved(mark as u32)).map(|dot| dot.stamp)
+        reserved.find(|dot| dot.replica == Replica::reserved(reason as u32)).map(|dot| dot.stamp)
     }
 
-    fn raise(&mut self, mark: Mark, stamp: Stamp) {
-        self.merge_dot(&Dot::new(Replica::reserved(mark as u32), stamp, DotState::Dead));
+    fn raise(&mut self, reason: Reason, stamp: Stamp) {
+        self.merge_dot(&Dot::new(Replica::reserved(reason as u32), stamp, DotState::Dead));
     }
 
     /// Whether a node has reset the value because it had expired there.
     pub(super) fn is_recreated(&self) -> bool {
-        V::COUNTS && self.mark(Mark::ExpiredAt).is_some()
+        V::COUNTS && self.reason(Reason::ExpiredAt).is_some()
     }
 
     /// Removes the member for a client. The deadline of a count stays as an offer, because it
@@ -77,26 +77,26 @@ impl<V: Value> Member<V> {
             let offer =
                 self.decided().filter(|_| !ages.has_base).and_then(|(dot, _)| dot.to_offer());
             offer.inspect(|offer| self.merge_dot(offer));
-            self.mark_removal(ages);
+            self.note_removal(ages);
         }
         self.kill(Dot::is_write);
         self.value.reset();
     }
 
-    fn mark_removal(&mut self, removed: Ages) {
-        // Each removal raises a mark, so that a peer can tell whether it has merged the last one.
+    fn note_removal(&mut self, removed: Ages) {
+        // Each removal raises a reason, so that a peer can tell whether it has merged the last one.
         let upto = Stamp(self.max_stamp().0.saturating_add(1));
-        match self.mark(Mark::ExpiredAt).filter(|expired_at| *expired_at <= removed.oldest) {
+        match self.reason(Reason::ExpiredAt).filter(|expired_at| *expired_at <= removed.oldest) {
             Some(expired_at) => {
                 self.raise(
-                    Mark::RecreatedFrom,
-                    self.mark(Mark::RecreatedFrom).unwrap_or(expired_at),
+                    Reason::RecreatedFrom,
+                    self.reason(Reason::RecreatedFrom).unwrap_or(expired_at),
                 );
-                self.raise(Mark::RecreatedUpto, upto);
+                self.raise(Reason::RecreatedUpto, upto);
             }
             None => {
-                self.mark(Mark::ExpiredAt).inspect(|at| self.raise(Mark::RemovedAfter, *at));
-                self.raise(Mark::RemovedUpto, upto);
+                self.reason(Reason::ExpiredAt).inspect(|at| self.raise(Reason::RemovedAfter, *at));
+                self.raise(Reason::RemovedUpto, upto);
             }
         }
     }
@@ -109,40 +109,40 @@ impl<V: Value> Member<V> {
         self.value.reset();
         edit(&mut self.value);
         if let Some(ages) = expired.filter(|_| self.value.ages().is_some_and(|it| !it.has_base)) {
-            self.mark_expiry(expiry, ages);
+            self.note_expiry(expiry, ages);
         }
         self.kill(Dot::is_offer);
-        let removed = self.mark(Mark::RemovedUpto).max(self.mark(Mark::RecreatedUpto));
+        let removed = self.reason(Reason::RemovedUpto).max(self.reason(Reason::RecreatedUpto));
         let seen = expiry.set_at.max(removed.unwrap_or_default());
         Expiry { at_ms: None, set_at: Stamp(seen.0.saturating_add((seen != Stamp::NEVER).into())) }
     }
 
-    fn mark_expiry(&mut self, expiry: Expiry, expired: Ages) {
+    fn note_expiry(&mut self, expiry: Expiry, expired: Ages) {
         if !self.is_recreated() {
-            self.raise(Mark::RemovedUpto, Stamp(expired.oldest.0.saturating_sub(1)));
+            self.raise(Reason::RemovedUpto, Stamp(expired.oldest.0.saturating_sub(1)));
         }
-        self.raise(Mark::ExpiredAt, Stamp::at_ms(expiry.at_ms.unwrap_or(0)));
-        self.raise(Mark::ExpirySetAt, expiry.set_at);
+        self.raise(Reason::ExpiredAt, Stamp::at_ms(expiry.at_ms.unwrap_or(0)));
+        self.raise(Reason::ExpirySetAt, expiry.set_at);
     }
 
     /// Records when a score was created, if its expiry changes to its first deadline. Merging the
     /// increments of an earlier window would hide that.
     #[inline]
-    pub(super) fn mark_creation(&mut self, before: Expiry, after: Expiry) {
+    pub(super) fn note_creation(&mut self, before: Expiry, after: Expiry) {
         if V::KIND == Kind::SortedSet
             && before.at_ms.is_none()
             && after.at_ms.is_some()
             && after.is_stamped()
             && let Some(ages) = self.value.ages().filter(|ages| !ages.has_base)
         {
-            self.raise(Mark::Created, ages.oldest);
+            self.raise(Reason::Created, ages.oldest);
         }
     }
 
     /// A stamp at or after which the member was last created or overwritten.
     fn created(&self) -> Stamp {
-        let marked = self.mark(Mark::Created).max(self.mark(Mark::ExpiredAt));
-        marked.max(self.lasting_creation()).unwrap_or_default()
+        let noted = self.reason(Reason::Created).max(self.reason(Reason::ExpiredAt));
+        noted.max(self.lasting_creation()).unwrap_or_default()
     }
 
     /// As [`Member::created`], from what is never collected. `None` without a counted value.
@@ -176,7 +176,7 @@ impl<V: Value> Member<V> {
             return None;
         }
         let mut ended = self.clone();
-        ended.mark_expiry(expiry, self.value.ages()?);
+        ended.note_expiry(expiry, self.value.ages()?);
         ended.value.reset_expired(Stamp::at_ms(expiry.at_ms?).max(expiry.set_at));
         let merged = |mine: &Member<V>| {
             let mut value = theirs.value.clone();
@@ -189,7 +189,7 @@ impl<V: Value> Member<V> {
     /// Returns what `theirs` has reset of this live member, by a deadline that was renewed here.
     fn restored_for(&self, theirs: &Member<V>, now_ms: u64) -> Option<Member<V>> {
         let (end_ms, set_at) =
-            (theirs.mark(Mark::ExpiredAt)?.ms(), theirs.mark(Mark::ExpirySetAt)?);
+            (theirs.reason(Reason::ExpiredAt)?.ms(), theirs.reason(Reason::ExpirySetAt)?);
         let mine = self.expiry();
         let is_renewed = self.created() <= set_at
             && mine.set_at > set_at
@@ -202,10 +202,12 @@ impl<V: Value> Member<V> {
         if !is_renewed || may_be_for_theirs || is_planted!(RenewedMemberReset) {
             return None;
         }
-        let has_recreated = theirs.mark(Mark::RecreatedFrom) <= Some(self.created());
-        let unseen = |mark| theirs.mark(mark).filter(|upto| Some(*upto) > self.mark(mark));
-        let removed =
-            unseen(Mark::RecreatedUpto).filter(|_| has_recreated).max(unseen(Mark::RemovedUpto));
+        let has_recreated = theirs.reason(Reason::RecreatedFrom) <= Some(self.created());
+        let unseen =
+            |reason| theirs.reason(reason).filter(|upto| Some(*upto) > self.reason(reason));
+        let removed = unseen(Reason::RecreatedUpto)
+            .filter(|_| has_recreated)
+            .max(unseen(Reason::RemovedUpto));
         let restored = self.value.restored(&theirs.value, removed.unwrap_or_default());
         (!is_blank(&restored)).then(|| Member::new(Dots::default(), restored))
     }
@@ -216,9 +218,9 @@ impl<V: Value> Member<V> {
         if !self.is_recreated() {
             return None;
         }
-        let removed = other.mark(Mark::RemovedUpto);
-        let had_original = other.mark(Mark::RemovedAfter) < self.mark(Mark::ExpiredAt);
-        let unseen = removed.filter(|_| had_original && removed > self.mark(Mark::RemovedUpto));
+        let removed = other.reason(Reason::RemovedUpto);
+        let had_original = other.reason(Reason::RemovedAfter) < self.reason(Reason::ExpiredAt);
+        let unseen = removed.filter(|_| had_original && removed > self.reason(Reason::RemovedUpto));
         let resets = self.value.unrestored(&other.value, unseen.unwrap_or_default());
         (!is_blank(&resets)).then(|| Member::new(Dots::default(), resets))
     }

@@ -20,7 +20,7 @@ pub trait Value: Counting + InCollections {
     /// The type's own storage for similar members, or `()` if all members are in the table.
     type Series: Series<Self>;
 
-    /// Joins the visible members of all unexpired incarnations into one collection, as if `write`
+    /// Joins the visible members of all unexpired generations into one collection, as if `write`
     /// had written them.
     fn joined(key: &Key, write: &Write) -> Box<Collection<Self>> {
         Collection::joined(key, write, |_, known, all: &mut Self| all.merge(known))
@@ -57,7 +57,7 @@ pub trait Value: Counting + InCollections {
 
 impl<V: Value> Collection<V> {
     /// Implements [`Value::joined`]. `join` gets the name and the value of each member of each
-    /// incarnation, and changes the joined value.
+    /// generation, and changes the joined value.
     pub(crate) fn joined(key: &Key, write: &Write, join: impl Fn(&[u8], &V, &mut V)) -> Box<Self> {
         let mut joined = Box::<Self>::default();
         for (name, known) in key.members::<V>(write.now_ms).flat_map(Collection::live) {

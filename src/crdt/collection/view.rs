@@ -11,7 +11,7 @@ pub enum MembersView<'a, V: Value> {
     One(&'a Collection<V>),
     /// A packed collection, and its unpacked copy once a read has needed one.
     Packed(&'a Packed<V>, OnceCell<Box<Collection<V>>>),
-    /// The joined members of several incarnations. These coexist if nodes disagreed on whether the
+    /// The joined members of several generations. These coexist if nodes disagreed on whether the
     /// key's deadline had passed.
     Joined(Box<Collection<V>>),
 }

@@ -149,7 +149,7 @@ impl<V: Value> Member<V> {
         }
         let after = deadline.after::<V>(write, before, !is_live);
         if write.tombstones != Tombstones::Drop {
-            self.mark_creation(before, after);
+            self.note_creation(before, after);
         }
         self.put(Dot::new(deadline.writer::<V>(write), write.stamp(), DotState::Live(after)));
         !is_live

@@ -117,7 +117,7 @@ impl Field {
         }
     }
 
-    /// Adds the field to the [`StringParts`] that are collected from several incarnations.
+    /// Adds the field to the [`StringParts`] that are collected from several generations.
     pub(crate) fn add_to<'a>(&'a self, reading: &mut StringParts<'a>) {
         match &self.0 {
             FieldForm::Nothing | FieldForm::Reset { .. } => {}

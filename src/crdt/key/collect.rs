@@ -4,18 +4,18 @@ use super::Key;
 use super::dropped::{Dropped, DroppedPart};
 #[cfg(doc)]
 use crate::Collection;
-use crate::{Due, GcCycle, Incarnation, Postponed};
+use crate::{Due, GcCycle, Generation, Postponed};
 use headcount_base::Tag;
 
 impl Key {
     /// Whether [`Key::collect`] could drop anything.
     pub fn has_tombstones(&self, now_ms: u64) -> bool {
-        self.incarnations
+        self.generations
             .iter()
-            .any(|incarnation| incarnation.is_past(now_ms) || incarnation.has_tombstones(now_ms))
+            .any(|generation| generation.is_past(now_ms) || generation.has_tombstones(now_ms))
     }
 
-    /// Drops the due tables of large deletions, in the incarnations whose ids `is_meant` accepts.
+    /// Drops the due tables of large deletions, in the generations whose ids `is_meant` accepts.
     pub fn collect_tables(
         &mut self,
         now_ms: u64,
@@ -23,7 +23,7 @@ impl Key {
         is_meant: impl Fn(Tag) -> bool,
     ) -> Dropped {
         let mut dropped = Dropped::default();
-        for Incarnation { id, collections, .. } in self.present_mut(now_ms) {
+        for Generation { id, collections, .. } in self.present_mut(now_ms) {
             for members in collections.each_mut() {
                 if let Some(table) = members.due_table(due).filter(|_| is_meant(*id)) {
                     members.drop_table(table);
@@ -41,9 +41,9 @@ impl Key {
     }
 
     /// Holds those of the due tombstones that absent members may need, and releases the others.
-    /// `is_needed` gets the id of the incarnation and the name of the member.
+    /// `is_needed` gets the id of the generation and the name of the member.
     pub fn hold(&mut self, now_ms: u64, due: Due, is_needed: impl Fn(Tag, &[u8]) -> bool) {
-        for Incarnation { id, collections, .. } in self.present_mut(now_ms) {
+        for Generation { id, collections, .. } in self.present_mut(now_ms) {
             for members in collections.each_mut() {
                 for name in members.due_names(due) {
                     if is_needed(*id, &name) {
@@ -77,7 +77,7 @@ impl Key {
     /// Whether the key does not exist for users but still has a deadline in the future.
     pub fn has_unused_deadlines(&self, now_ms: u64) -> bool {
         self.kind(now_ms).is_none()
-            && self.present(now_ms).any(|incarnation| incarnation.expires_later(now_ms))
+            && self.present(now_ms).any(|generation| generation.expires_later(now_ms))
     }
 
     /// Resets the deadlines of a key that does not exist for users. The deletion of its data must
@@ -85,7 +85,7 @@ impl Key {
     /// to receive the change.
     pub fn reset_unused_deadlines(&mut self, now_ms: u64) {
         if self.kind(now_ms).is_none() {
-            self.present_mut(now_ms).for_each(|incarnation| incarnation.deadline.reset());
+            self.present_mut(now_ms).for_each(|generation| generation.deadline.reset());
         }
     }
 
@@ -93,16 +93,16 @@ impl Key {
     /// removed (rule R3 in docs/design/replication.md).
     ///
     /// Tombstones of members are dropped, and overlay cells become stable, as far as they are
-    /// due. Reset state is dropped only in the incarnations whose ids `is_whole` accepts, because
+    /// due. Reset state is dropped only in the generations whose ids `is_whole` accepts, because
     /// their latest resets are causally stable too.
     ///
-    /// An expired incarnation is dropped if the tag of its deadline is in `ended`. Until then the
-    /// newest one is needed because its deadline is the id of the next incarnation, and older ones
-    /// because peers may still consider them live. An incarnation with a deadline in the future
+    /// An expired generation is dropped if the tag of its deadline is in `ended`. Until then the
+    /// newest one is needed because its deadline is the id of the next generation, and older ones
+    /// because peers may still consider them live. A generation with a deadline in the future
     /// stays even if it is empty: peers have that deadline too, and it applies to whatever they
     /// write. Offers stay until [`Key::collect_offers`].
     ///
-    /// Returns what was dropped, apart from the expired incarnations.
+    /// Returns what was dropped, apart from the expired generations.
     pub fn collect(
         &mut self,
         now_ms: u64,
@@ -111,7 +111,7 @@ impl Key {
         ended: &[Tag],
     ) -> Dropped {
         let (due, mut parts) = (due.into(), Dropped::default().0);
-        self.incarnations.retain(|it| {
+        self.generations.retain(|it| {
             if it.is_past(now_ms) {
                 return !ended.contains(&it.deadline.tag());
             } else if it.is_offer() {
@@ -128,7 +128,7 @@ impl Key {
             let stays = it.collect(due, whole) || it.expires_later(now_ms);
             if !stays {
                 parts.truncate(start);
-                parts.push((it.id, DroppedPart::Incarnation));
+                parts.push((it.id, DroppedPart::Generation));
             }
             stays
         });
@@ -138,17 +138,17 @@ impl Key {
     /// Drops all tombstones from a state of which no peer has received anything yet. Its overlay
     /// cells then apply to whatever string a peer has.
     pub fn drop_tombstones(&mut self, now_ms: u64) {
-        self.incarnations
-            .retain(|incarnation| !incarnation.is_past(now_ms) && incarnation.drop_tombstones());
+        self.generations
+            .retain(|generation| !generation.is_past(now_ms) && generation.drop_tombstones());
     }
 
-    /// Drops all tombstones and expired incarnations at once, on a node that has neither peers nor
+    /// Drops all tombstones and expired generations at once, on a node that has neither peers nor
     /// a log.
     pub fn collect_all(&mut self, now_ms: u64) {
         let upto = GcCycle(u32::MAX);
-        self.incarnations.retain(|incarnation| {
-            !incarnation.is_past(now_ms) && incarnation.collect(upto.into(), true)
+        self.generations.retain(|generation| {
+            !generation.is_past(now_ms) && generation.collect(upto.into(), true)
         });
-        self.incarnations.iter_mut().for_each(|incarnation| incarnation.counter.flatten());
+        self.generations.iter_mut().for_each(|generation| generation.counter.flatten());
     }
 }

@@ -5,24 +5,24 @@
 
 use super::Key;
 use crate::wire::{Decoder, Encoder};
-use crate::{Due, Incarnation, Kind};
+use crate::{Due, Generation, Kind};
 use headcount_base::codec::Malformed;
 use headcount_base::{Name, Stamp, Tag};
 use smallvec::SmallVec;
 
 /// The codes of the parts. That of members is `MEMBERS` plus the number of their type.
-const INCARNATION: u64 = 0;
+const GENERATION: u64 = 0;
 const RESETS: u64 = 1;
 const TABLE: u64 = 2;
 const MEMBERS: u64 = 3;
 
-/// The parts that were dropped, each with the id of its incarnation.
+/// The parts that were dropped, each with the id of its generation.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Dropped(pub(super) SmallVec<[(Tag, DroppedPart); 1]>);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum DroppedPart {
-    Incarnation,
+    Generation,
     /// All that was reset, apart from the tombstones of members.
     Resets,
     /// The table with this id, which a large deletion has left.
@@ -35,7 +35,7 @@ impl Dropped {
         self.0.is_empty()
     }
 
-    /// The ids of the incarnations of which something was dropped.
+    /// The ids of the generations of which something was dropped.
     pub fn ids(&self) -> impl Iterator<Item = Tag> {
         self.0.iter().map(|(id, _)| *id)
     }
@@ -45,7 +45,7 @@ impl Dropped {
         for (id, part) in &self.0 {
             out.tag(*id);
             match part {
-                DroppedPart::Incarnation => out.varint(INCARNATION),
+                DroppedPart::Generation => out.varint(GENERATION),
                 DroppedPart::Resets => out.varint(RESETS),
                 DroppedPart::Table(id) => {
                     out.varint(TABLE);
@@ -69,7 +69,7 @@ impl Dropped {
 
 fn decode_part(from: &mut Decoder<'_>) -> Result<DroppedPart, Malformed> {
     Ok(match from.varint()? {
-        INCARNATION => DroppedPart::Incarnation,
+        GENERATION => DroppedPart::Generation,
         RESETS => DroppedPart::Resets,
         TABLE => DroppedPart::Table(from.stamp()?),
         code => {
@@ -85,17 +85,17 @@ impl Key {
     /// Drops what garbage collection had dropped of this state, whatever has expired since.
     pub fn drop_again(&mut self, dropped: &Dropped) {
         for (id, part) in &dropped.0 {
-            let Ok(at) = self.incarnations.binary_search_by_key(id, Incarnation::id) else {
+            let Ok(at) = self.generations.binary_search_by_key(id, Generation::id) else {
                 continue;
             };
             match part {
-                DroppedPart::Incarnation => drop(self.incarnations.remove(at)),
-                DroppedPart::Resets => _ = self.incarnations[at].collect(Due::NOTHING, true),
+                DroppedPart::Generation => drop(self.generations.remove(at)),
+                DroppedPart::Resets => _ = self.generations[at].collect(Due::NOTHING, true),
                 DroppedPart::Table(id) => {
-                    self.incarnations[at].collections.each_mut().for_each(|it| it.drop_table(*id));
+                    self.generations[at].collections.each_mut().for_each(|it| it.drop_table(*id));
                 }
                 DroppedPart::Members(kind, names) => {
-                    let all = self.incarnations[at].collections.each_mut();
+                    let all = self.generations[at].collections.each_mut();
                     for members in all.filter(|members| members.kind() == *kind) {
                         names.iter().for_each(|name| members.drop_known(name));
                     }

@@ -16,7 +16,7 @@
 //! external DEL leaves all of it.
 
 use super::Key;
-use crate::{Collection, Counter, DeadlineRegister, Field, Incarnation, Tombstones, Value, Write};
+use crate::{Collection, Counter, DeadlineRegister, Field, Generation, Tombstones, Value, Write};
 use headcount_base::{Replica, Stamp, Tag};
 
 #[derive(Clone, Copy, Debug)]
@@ -55,8 +55,8 @@ impl Key {
         self.edit_string_external(write, |part| {
             part.write(external.tag_after(part.base().tag().stamp), string);
         });
-        for incarnation in self.present_mut(write.now_ms).filter(|it| it.is_overlaid()) {
-            incarnation.counter.reset_overlays(write.tombstones);
+        for generation in self.present_mut(write.now_ms).filter(|it| it.is_overlaid()) {
+            generation.counter.reset_overlays(write.tombstones);
         }
     }
 
@@ -65,10 +65,10 @@ impl Key {
     /// writer has a part in it.
     pub fn add_external(&mut self, write: &Write, me: Replica, by: i128) {
         let node = write.replica().node;
-        if self.present(write.now_ms).any(Incarnation::is_overlaid) {
+        if self.present(write.now_ms).any(Generation::is_overlaid) {
             let is_shared = self.present(write.now_ms).any(|it| it.has_other_writers(node));
             let tag = if is_shared { Tag::new(write.stamp(), me) } else { write.tag };
-            self.flatten_if(&Write { tag, ..*write }, Incarnation::is_overlaid);
+            self.flatten_if(&Write { tag, ..*write }, Generation::is_overlaid);
         }
         // A counter cell without increments is not visible, so adding 0 to a missing value writes
         // `0`.
@@ -80,8 +80,8 @@ impl Key {
 
     /// Attributes a string that `me` has just written in place to the external writer of `write`.
     pub fn attribute_string_to_external(&mut self, write: &Write, me: Replica) {
-        for incarnation in self.present_mut(write.now_ms) {
-            incarnation.counter.attribute_base(me, write.replica());
+        for generation in self.present_mut(write.now_ms) {
+            generation.counter.attribute_base(me, write.replica());
         }
     }
 
@@ -89,16 +89,16 @@ impl Key {
     /// later.
     pub fn expire_external(&mut self, external: &ExternalWrite, at_ms: Option<u64>) {
         let now_ms = external.write.now_ms;
-        for incarnation in self.present_mut(now_ms) {
-            // The tag must be later than the incarnation's id, because it becomes the id of the
-            // next incarnation.
-            let known = incarnation.deadline.tag();
+        for generation in self.present_mut(now_ms) {
+            // The tag must be later than the generation's id, because it becomes the id of the
+            // next generation.
+            let known = generation.deadline.tag();
             let before = match known.replica.node == external.write.replica().node {
-                true => known.stamp.max(incarnation.id.stamp),
-                false => incarnation.id.stamp,
+                true => known.stamp.max(generation.id.stamp),
+                false => generation.id.stamp,
             };
             let tag = external.tag_after(before);
-            incarnation.deadline.merge(&DeadlineRegister::written(tag, at_ms));
+            generation.deadline.merge(&DeadlineRegister::written(tag, at_ms));
         }
     }
 
@@ -118,17 +118,16 @@ impl Key {
     /// Resets all that the external writer has written (DEL).
     pub fn delete_external(&mut self, write: &Write, me: Replica) {
         let node = write.replica().node;
-        if !self.present(write.now_ms).any(|incarnation| incarnation.has_other_writers(node)) {
+        if !self.present(write.now_ms).any(|generation| generation.has_other_writers(node)) {
             return self.delete(write);
         }
-        self.present_mut(write.now_ms)
-            .for_each(|incarnation| incarnation.reset_external(write, me));
+        self.present_mut(write.now_ms).for_each(|generation| generation.reset_external(write, me));
     }
 
     /// Whether the external writer `node` has written a field that has expired: one of `names`, or
     /// any if `names` is `None`.
     pub fn has_expired_fields_of(&self, node: u32, names: Option<&[&[u8]]>, now_ms: u64) -> bool {
-        let mut hashes = self.present(now_ms).filter_map(Incarnation::members::<Field>);
+        let mut hashes = self.present(now_ms).filter_map(Generation::members::<Field>);
         hashes.any(|hash| !hash.expired_written_by(node, names).is_empty())
     }
 
@@ -145,24 +144,23 @@ impl Key {
 
     /// Whether anything that the external writer `node` has written is visible.
     pub fn has_external_writes(&self, node: u32, now_ms: u64) -> bool {
-        self.present(now_ms).any(|incarnation| incarnation.has_external_writes(node))
+        self.present(now_ms).any(|generation| generation.has_external_writes(node))
     }
 
     /// Whether another writer has set or removed the deadline since the external writer `node` last
     /// did.
     pub fn is_deadline_overridden(&self, node: u32, now_ms: u64) -> bool {
-        let Some(incarnation) = self.present(now_ms).last() else { return false };
-        let (tag, at_ms) = (incarnation.deadline.tag(), incarnation.deadline.at_ms());
+        let Some(generation) = self.present(now_ms).last() else { return false };
+        let (tag, at_ms) = (generation.deadline.tag(), generation.deadline.at_ms());
         // A deletion resets the deadline but keeps its tag. Unlike a PERSIST, that tag is earlier
         // than the value that was written since.
-        let created =
-            incarnation.live_types().map(|(created, _)| created).max().unwrap_or_default();
+        let created = generation.live_types().map(|(created, _)| created).max().unwrap_or_default();
         let is_meant = at_ms.is_some() || tag.stamp > created;
         tag != Tag::NEVER && tag.replica.node != node && is_meant
     }
 }
 
-impl Incarnation {
+impl Generation {
     fn has_other_writers(&self, node: u32) -> bool {
         self.counter.has_other_writers(node)
             || self.counter.has_overlay_cells_of_others(node)
@@ -206,7 +204,7 @@ mod tests {
         Write::new(now_ms, tag, Tombstones::KEEP)
     }
 
-    /// The tag of the deadline becomes the id of the next incarnation, which has to sort last.
+    /// The tag of the deadline becomes the id of the next generation, which has to sort last.
     #[test]
     fn what_is_written_after_a_late_deadline_lasts() {
         let mut key = Key::default();

@@ -12,16 +12,16 @@ impl Key {
     /// node has collected it.
     pub fn fingerprint(&self, name: &[u8], now_ms: u64) -> u64 {
         let mut form = CanonicalForm::new();
-        for incarnation in self.present(now_ms).filter(|incarnation| incarnation.has_value()) {
-            let set = incarnation.counter.base().get().map(|(tag, _)| tag.stamp);
+        for generation in self.present(now_ms).filter(|generation| generation.has_value()) {
+            let set = generation.counter.base().get().map(|(tag, _)| tag.stamp);
             let stamped =
-                incarnation.live_types().filter(|(_, kind)| kind.rules().has_creation_stamp);
+                generation.live_types().filter(|(_, kind)| kind.rules().has_creation_stamp);
             let created = stamped.map(|(created, _)| created).chain(set).max();
-            form.incarnation(incarnation.id, &incarnation.deadline, created);
-            if incarnation.counter.has_value() {
-                form.counter(&incarnation.counter);
+            form.generation(generation.id, &generation.deadline, created);
+            if generation.counter.has_value() {
+                form.counter(&generation.counter);
             }
-            incarnation.collections.each().for_each(|(kind, members)| {
+            generation.collections.each().for_each(|(kind, members)| {
                 if !members.is_empty() {
                     form.collection(kind, members.created(), members.digest());
                 }

@@ -7,11 +7,11 @@
 
 use super::Key;
 use crate::deadline::REACH_MS;
-use crate::{DeadlineRegister, Incarnation, Tombstones, Write};
+use crate::{DeadlineRegister, Generation, Tombstones, Write};
 use headcount_base::{Stamp, Tag, is_planted};
 
-impl Incarnation {
-    /// Whether this incarnation was created after `deadline` was set and had passed.
+impl Generation {
+    /// Whether this generation was created after `deadline` was set and had passed.
     pub fn is_created_after(&self, deadline: &DeadlineRegister) -> bool {
         deadline.had_passed_at(self.created())
     }
@@ -22,7 +22,7 @@ impl Incarnation {
     }
 
     /// Whether `theirs` is a new key that was created after this one had expired.
-    fn is_outlived_by(&self, theirs: &Incarnation, write: &Write) -> bool {
+    fn is_outlived_by(&self, theirs: &Generation, write: &Write) -> bool {
         // The clock of the other node counts, too, unless it is wrong.
         let has_expired =
             self.is_past(write.now_ms) || theirs.created().ms() <= write.now_ms + REACH_MS;
@@ -52,14 +52,14 @@ impl Incarnation {
 }
 
 impl Key {
-    /// Deletes the expired incarnations that `theirs` has created again since, with their
+    /// Deletes the expired generations that `theirs` has created again since, with their
     /// deadlines. It leaves alone those whose deadline has one of the sorted tags in `stable`.
     /// Returns whether peers have to receive a change.
     pub fn delete_outlived(&mut self, write: &Write, theirs: &Key, stable: &[Tag]) -> bool {
         let mut has_changed = false;
-        for theirs in theirs.incarnations.iter().filter(|_| !is_planted!(ExpiredKeyJoinsNew)) {
-            let found = self.incarnations.binary_search_by_key(&theirs.id, Incarnation::id);
-            let Some(mine) = found.ok().and_then(|at| self.incarnations.get_mut(at)) else {
+        for theirs in theirs.generations.iter().filter(|_| !is_planted!(ExpiredKeyJoinsNew)) {
+            let found = self.generations.binary_search_by_key(&theirs.id, Generation::id);
+            let Some(mine) = found.ok().and_then(|at| self.generations.get_mut(at)) else {
                 continue;
             };
             if !mine.deadline.is_among(stable) && mine.is_outlived_by(theirs, write) {
@@ -74,13 +74,13 @@ impl Key {
 
 /// Whether `theirs` has a live write that `mine` has observed, so that deleting `mine` would remove
 /// it.
-fn have_overlap(mine: &Incarnation, theirs: &Incarnation) -> bool {
+fn have_overlap(mine: &Generation, theirs: &Generation) -> bool {
     let (mut deleted, mut rest) = (mine.clone(), theirs.clone());
     deleted.reset(Tombstones::KEEP);
     rest.merge(&deleted, Tombstones::KEEP);
-    let live = |incarnation: Incarnation| {
-        let lasting = Incarnation { deadline: DeadlineRegister::default(), ..incarnation };
-        Key { incarnations: [lasting].into_iter().collect() }.fingerprint(&[], 0)
+    let live = |generation: Generation| {
+        let lasting = Generation { deadline: DeadlineRegister::default(), ..generation };
+        Key { generations: [lasting].into_iter().collect() }.fingerprint(&[], 0)
     };
     live(rest) != live(theirs.clone())
 }

@@ -5,7 +5,7 @@
 //! therefore written concurrently, and may have been acknowledged.
 
 use super::{Deadline, Key};
-use crate::{DeadlineRegister, Field, Incarnation, Kind, MemberDeadline, StringParts, Write};
+use crate::{DeadlineRegister, Field, Generation, Kind, MemberDeadline, StringParts, Write};
 use headcount_base::{Name, Tag};
 use smallvec::SmallVec;
 
@@ -16,7 +16,7 @@ pub struct ServedValue {
     at_ms: Option<u64>,
     /// Whether the other state has a deadline from before the key's creation that can win.
     meets_earlier_deadline: bool,
-    /// The incarnations that had not expired.
+    /// The generations that had not expired.
     ids: SmallVec<[Tag; 1]>,
     /// The string, if it has increments or registers.
     counted: Option<Vec<u8>>,
@@ -24,7 +24,7 @@ pub struct ServedValue {
     fields: Vec<(Name, Vec<u8>, Option<u64>)>,
 }
 
-impl Incarnation {
+impl Generation {
     /// Deletes the values of all types but `kept`. Returns whether there were any.
     fn delete_other_types(&mut self, write: &Write, kept: Kind) -> bool {
         let has_others = self.live_types().any(|(_, kind)| kind != kept);
@@ -44,7 +44,7 @@ impl Incarnation {
 impl Key {
     /// Notes what the merge of `theirs` can hide. Returns `None` if the key does not exist.
     pub fn served_value(&self, theirs: &Key, now_ms: u64) -> Option<ServedValue> {
-        let (created, kind) = self.present(now_ms).flat_map(Incarnation::live_types).max()?;
+        let (created, kind) = self.present(now_ms).flat_map(Generation::live_types).max()?;
         let (deadline, mut fields) = (self.deadline(now_ms)?, Vec::new());
         // A limit has no stamp of its creation, but any deadline is that of another key.
         let is_earlier = |it: &DeadlineRegister| {
@@ -61,8 +61,8 @@ impl Key {
         Some(ServedValue {
             kind,
             at_ms: deadline.at_ms(),
-            meets_earlier_deadline: theirs.incarnations.iter().any(|it| is_earlier(&it.deadline)),
-            ids: self.present(now_ms).map(Incarnation::id).collect(),
+            meets_earlier_deadline: theirs.generations.iter().any(|it| is_earlier(&it.deadline)),
+            ids: self.present(now_ms).map(Generation::id).collect(),
             counted: self.reading(now_ms).and_then(StringParts::counted_value),
             fields,
         })
@@ -72,25 +72,25 @@ impl Key {
     /// that hides increments or registers, or a deadline from before its creation. Returns whether
     /// peers have to receive a change.
     pub fn overrule_late_writes(&mut self, write: &Write, served: &ServedValue) -> bool {
-        let is_served = |it: &Incarnation| served.ids.contains(&it.id);
+        let is_served = |it: &Generation| served.ids.contains(&it.id);
         let is_left =
-            |it: &Incarnation| is_served(it) && it.live_types().any(|it| it.1 == served.kind);
-        if !self.incarnations.iter().any(is_left) {
+            |it: &Generation| is_served(it) && it.live_types().any(|it| it.1 == served.kind);
+        if !self.generations.iter().any(is_left) {
             return false;
         }
         // The late write may have brought a deadline that has passed.
-        let matters = |it: &Incarnation| is_served(it) || !it.is_past(write.now_ms);
+        let matters = |it: &Generation| is_served(it) || !it.is_past(write.now_ms);
         let hidden = served.counted.as_ref().filter(|_| {
-            let (all, mut parts) = (self.incarnations.iter(), StringParts::default());
+            let (all, mut parts) = (self.generations.iter(), StringParts::default());
             all.filter(|it| matters(it)).for_each(|it| parts.include(&it.counter));
             parts.hides_counts()
         });
         let mut has_changed = hidden.is_some() || served.meets_earlier_deadline;
-        for incarnation in self.incarnations.iter_mut().filter(|it| matters(it)) {
-            has_changed |= incarnation.delete_other_types(write, served.kind);
+        for generation in self.generations.iter_mut().filter(|it| matters(it)) {
+            has_changed |= generation.delete_other_types(write, served.kind);
         }
         if has_changed {
-            let all = self.incarnations.iter_mut().filter(|it| is_served(it));
+            let all = self.generations.iter_mut().filter(|it| is_served(it));
             all.for_each(|it| it.deadline.write(write.tag, served.at_ms));
             self.set_deadline(write, served.at_ms);
         }

@@ -1,4 +1,4 @@
-//! Reads and writes members of a key's collections, over all incarnations of the key.
+//! Reads and writes members of a key's collections, over all generations of the key.
 
 use super::Key;
 use crate::{
@@ -11,13 +11,13 @@ use headcount_base::decimal::Decimal;
 impl Key {
     /// Whether the next delta may have members that a merge has left to be forwarded.
     pub fn needs_forwarding(&self) -> bool {
-        let mut all = self.incarnations.iter().flat_map(|it| it.collections.each());
+        let mut all = self.generations.iter().flat_map(|it| it.collections.each());
         all.any(|(_, members)| members.needs_forwarding())
     }
 
     /// Visits the names of all members, live or removed, once for each collection that has them.
     pub fn for_each_member_name<'a>(&'a self, visit: &mut dyn FnMut(&'a [u8])) {
-        let all = self.incarnations.iter().flat_map(|incarnation| incarnation.collections.each());
+        let all = self.generations.iter().flat_map(|generation| generation.collections.each());
         all.for_each(|(_, members)| members.for_each_name(visit));
     }
 
@@ -26,7 +26,7 @@ impl Key {
         self.collections_mut().for_each(|members| members.drop_member(name));
     }
 
-    /// Removes a member from every incarnation that has not expired. Returns true if it existed.
+    /// Removes a member from every generation that has not expired. Returns true if it existed.
     pub fn remove_member<V: Value>(&mut self, write: &Write, name: &[u8]) -> bool {
         let members = self.present_members::<V>(write);
         members.fold(false, |found, members| found | members.remove(name, write.tombstones))
@@ -34,7 +34,7 @@ impl Key {
 
     /// Adds a member, or changes its value. Returns true if it is new.
     ///
-    /// The member is also written in older incarnations that have it. Otherwise it would outlive
+    /// The member is also written in older generations that have it. Otherwise it would outlive
     /// its new deadline there.
     pub fn change_member<V: Value>(
         &mut self,
@@ -51,7 +51,7 @@ impl Key {
         is_new
     }
 
-    /// Sets or clears the deadline of a member in every incarnation that has it. Returns false if
+    /// Sets or clears the deadline of a member in every generation that has it. Returns false if
     /// the member does not exist.
     pub fn expire_member<V: Value>(
         &mut self,
@@ -76,7 +76,7 @@ impl Key {
     pub fn amend_recreated<V: Value>(&mut self, write: &Write, theirs: &Key) -> bool {
         let mut has_changed = false;
         for mine in self.present_mut(write.now_ms) {
-            let theirs = theirs.incarnations.iter().find(|theirs| theirs.id == mine.id);
+            let theirs = theirs.generations.iter().find(|theirs| theirs.id == mine.id);
             let both = mine.collections.get_mut::<V>().zip(theirs.and_then(|it| it.members()));
             has_changed |= both.is_some_and(|(mine, theirs)| mine.amend_recreated(write, theirs));
         }
@@ -84,7 +84,7 @@ impl Key {
     }
 
     /// Prepares a change of a member. Returns whether it is new, and the deadline to give it. If
-    /// the member keeps its deadline, that is the visible one, which may be in an older incarnation
+    /// the member keeps its deadline, that is the visible one, which may be in an older generation
     /// than the write.
     pub(super) fn begin_change<V: Value>(
         &mut self,
@@ -98,7 +98,7 @@ impl Key {
     }
 
     /// Replaces the value of a member by `edit`. Returns true if the member is new. It is removed
-    /// from older incarnations, whose increments would otherwise be added to the new value.
+    /// from older generations, whose increments would otherwise be added to the new value.
     pub fn replace_member<V: Value>(
         &mut self,
         write: &Write,
@@ -115,7 +115,7 @@ impl Key {
     /// The visible deadline of a member. `None` means that the member does not exist, `Some(None)`
     /// that it has no deadline.
     pub fn member_deadline_ms<V: Value>(&self, now_ms: u64, name: &[u8]) -> Option<Option<u64>> {
-        // If several incarnations have the member, the deadline in the newest of them is visible.
+        // If several generations have the member, the deadline in the newest of them is visible.
         self.members::<V>(now_ms).filter_map(|members| members.deadline_ms(name)).last()
     }
 
@@ -149,7 +149,7 @@ impl Key {
         })
     }
 
-    /// Adds `by` to a hash field, in the newest incarnation (HINCRBY).
+    /// Adds `by` to a hash field, in the newest generation (HINCRBY).
     pub fn add_to_field(&mut self, write: &Write, name: &[u8], by: i128) {
         if by != 0 || self.field(write.now_ms, name).is_none() {
             self.count_field(write, name, |field| field.add(write.tag, by));
@@ -182,32 +182,32 @@ impl Key {
         self.newest_members::<ListElement>(write).put_in(write, position, string);
     }
 
-    /// Increments a field by `edit`, in the newest incarnation alone.
+    /// Increments a field by `edit`, in the newest generation alone.
     fn count_field(&mut self, write: &Write, name: &[u8], edit: impl FnOnce(&mut Field)) {
         let (_, deadline) = self.begin_change::<Field>(write, name, MemberDeadline::Keep);
         self.newest_members(write).change(write, name, deadline, edit);
     }
 
-    /// The collection in the incarnation that receives new writes.
+    /// The collection in the generation that receives new writes.
     pub(super) fn newest_members<V: Value>(&mut self, write: &Write) -> &mut Collection<V> {
         V::among_mut(&mut self.writable(write).collections).get_or_insert_default()
     }
 
-    /// The collections of all incarnations that have not expired, except the newest.
+    /// The collections of all generations that have not expired, except the newest.
     pub(super) fn older_members<V: Value>(
         &mut self,
         write: &Write,
     ) -> impl Iterator<Item = &mut Collection<V>> {
         let older = self.split_newest().map_or(&mut [][..], |(_, older)| older);
-        let present = older.iter_mut().filter(|incarnation| !incarnation.is_past(write.now_ms));
-        present.filter_map(|incarnation| incarnation.collections.get_mut())
+        let present = older.iter_mut().filter(|generation| !generation.is_past(write.now_ms));
+        present.filter_map(|generation| generation.collections.get_mut())
     }
 
-    /// The collections of all incarnations that have not expired.
+    /// The collections of all generations that have not expired.
     pub(super) fn present_members<V: Value>(
         &mut self,
         write: &Write,
     ) -> impl Iterator<Item = &mut Collection<V>> {
-        self.present_mut(write.now_ms).filter_map(|incarnation| incarnation.collections.get_mut())
+        self.present_mut(write.now_ms).filter_map(|generation| generation.collections.get_mut())
     }
 }

@@ -1,4 +1,4 @@
-//! Keys: their incarnations, and what users see of them.
+//! Keys: their generations, and what users see of them.
 
 mod collect;
 mod delta;
@@ -23,9 +23,7 @@ pub use external::ExternalWrite;
 pub use offers::Adoption;
 pub use shapes::{DecodedState, Delta, KeyDelta};
 
-use super::{
-    Collection, Collections, Counter, DeadlineRegister, Incarnation, Kind, MemberDeadline,
-};
+use super::{Collection, Collections, Counter, DeadlineRegister, Generation, Kind, MemberDeadline};
 use super::{FullMembers, Set, StringParts, Tombstones, Value, Visible, Write};
 use headcount_base::decimal::Decimal;
 use headcount_base::{Replica, Stamp, Tag, is_planted};
@@ -39,73 +37,73 @@ pub enum Deadline {
     At(u64),
 }
 
-/// The state of a key: its incarnations by id. Merging two states merges the incarnations with the
+/// The state of a key: its generations by id. Merging two states merges the generations with the
 /// same id. Almost every key has just one.
 ///
-/// Users see the join of all unexpired incarnations. If several types are live, the one that was
+/// Users see the join of all unexpired generations. If several types are live, the one that was
 /// created last is visible, and the others stay hidden until they are reset.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Key {
-    /// The incarnations, ordered by id.
-    pub(crate) incarnations: SmallVec<[Incarnation; 1]>,
+    /// The generations, ordered by id.
+    pub(crate) generations: SmallVec<[Generation; 1]>,
 }
 
 impl Key {
-    /// Creates a key that has only the incarnation `id`.
+    /// Creates a key that has only the generation `id`.
     pub fn single(
         id: Tag,
         deadline: DeadlineRegister,
         counter: Counter,
         collections: impl Into<Collections>,
     ) -> Key {
-        let incarnation = Incarnation { id, deadline, counter, collections: collections.into() };
-        Key { incarnations: SmallVec::from_iter([incarnation]) }
+        let generation = Generation { id, deadline, counter, collections: collections.into() };
+        Key { generations: SmallVec::from_iter([generation]) }
     }
 
-    pub fn incarnations(&self) -> &[Incarnation] {
-        &self.incarnations
+    pub fn generations(&self) -> &[Generation] {
+        &self.generations
     }
 
-    /// The incarnation of a key that has exactly one.
-    pub fn only_incarnation(&self) -> Option<&Incarnation> {
-        match &self.incarnations[..] {
+    /// The generation of a key that has exactly one.
+    pub fn only_generation(&self) -> Option<&Generation> {
+        match &self.generations[..] {
             [only] => Some(only),
             _ => None,
         }
     }
 
-    /// Removes and returns the collections of the newest incarnation, so that the store can hold
+    /// Removes and returns the collections of the newest generation, so that the store can hold
     /// the key in another form.
     #[must_use]
     pub fn take_collections(&mut self) -> Collections {
-        self.incarnations
+        self.generations
             .last_mut()
-            .map(|incarnation| std::mem::take(&mut incarnation.collections))
+            .map(|generation| std::mem::take(&mut generation.collections))
             .unwrap_or_default()
     }
 
-    /// The newest incarnation, which receives all writes until it expires.
-    pub fn newest(&self) -> Option<&Incarnation> {
-        self.incarnations.iter().rfind(|incarnation| !incarnation.is_offer())
+    /// The newest generation, which receives all writes until it expires.
+    pub fn newest(&self) -> Option<&Generation> {
+        self.generations.iter().rfind(|generation| !generation.is_offer())
     }
 
-    /// The newest incarnation, and those before it.
-    fn split_newest(&mut self) -> Option<(&mut Incarnation, &mut [Incarnation])> {
-        let newest = self.incarnations.iter().rposition(|incarnation| !incarnation.is_offer())?;
-        self.incarnations[..=newest].split_last_mut()
+    /// The newest generation, and those before it.
+    fn split_newest(&mut self) -> Option<(&mut Generation, &mut [Generation])> {
+        let newest = self.generations.iter().rposition(|generation| !generation.is_offer())?;
+        self.generations[..=newest].split_last_mut()
     }
 
     /// Adds increments that the store has accumulated outside of the key to a replica's live
-    /// counter cell in the newest incarnation.
+    /// counter cell in the newest generation.
     pub fn count(&mut self, replica: Replica, added: i128, subtracted: i128) {
-        if let Some((incarnation, _)) = self.split_newest() {
-            incarnation.counter.count(replica, added, subtracted);
+        if let Some((generation, _)) = self.split_newest() {
+            generation.counter.count(replica, added, subtracted);
         }
     }
 
     /// The visible type, or `None` if the key does not exist for users.
     pub fn kind(&self, now_ms: u64) -> Option<Kind> {
-        self.present(now_ms).flat_map(Incarnation::live_types).max().map(|(_, kind)| kind)
+        self.present(now_ms).flat_map(Generation::live_types).max().map(|(_, kind)| kind)
     }
 
     /// The visible string, if the visible type is a string.
@@ -119,7 +117,7 @@ impl Key {
             return None;
         }
         let mut reading = StringParts::default();
-        self.present(now_ms).for_each(|incarnation| reading.include(&incarnation.counter));
+        self.present(now_ms).for_each(|generation| reading.include(&generation.counter));
         Some(reading)
     }
 
@@ -130,7 +128,7 @@ impl Key {
 
     /// The collections whose join is the visible one. [`Key::purge_expired`] must run first.
     pub fn members<V: Value>(&self, now_ms: u64) -> impl Iterator<Item = &Collection<V>> {
-        self.present(now_ms).filter_map(Incarnation::members).filter(|members| !members.is_empty())
+        self.present(now_ms).filter_map(Generation::members).filter(|members| !members.is_empty())
     }
 
     /// The visible deadline of the key, or `None` if it has none.
@@ -138,25 +136,24 @@ impl Key {
         self.deadline(now_ms)?.at_ms()
     }
 
-    /// The register of the visible deadline, or `None` if all incarnations have expired.
+    /// The register of the visible deadline, or `None` if all generations have expired.
     pub fn deadline(&self, now_ms: u64) -> Option<DeadlineRegister> {
         self.present(now_ms)
-            .map(|incarnation| incarnation.deadline)
+            .map(|generation| generation.deadline)
             .max_by_key(|deadline| deadline.tag())
     }
 
-    /// The earliest time at which an incarnation or a member may expire.
+    /// The earliest time at which a generation or a member may expire.
     pub fn next_expiry_ms(&self, now_ms: u64) -> Option<u64> {
-        let incarnations =
-            self.incarnations.iter().filter_map(|it| it.deadline.at_ms()).filter(|at| *at > now_ms);
-        let members = self.present(now_ms).flat_map(|incarnation| incarnation.collections.each());
-        incarnations.chain(members.filter_map(|(_, members)| members.next_expiry_ms())).min()
+        let generations =
+            self.generations.iter().filter_map(|it| it.deadline.at_ms()).filter(|at| *at > now_ms);
+        let members = self.present(now_ms).flat_map(|generation| generation.collections.each());
+        generations.chain(members.filter_map(|(_, members)| members.next_expiry_ms())).min()
     }
 
     /// Whether several types are live, because nodes have created them concurrently.
     pub fn has_type_conflict(&self, now_ms: u64) -> bool {
-        let mut kinds =
-            self.present(now_ms).flat_map(Incarnation::live_types).map(|(_, kind)| kind);
+        let mut kinds = self.present(now_ms).flat_map(Generation::live_types).map(|(_, kind)| kind);
         kinds.next().is_some_and(|first| kinds.any(|kind| kind != first))
     }
 
@@ -176,10 +173,10 @@ impl Key {
         all.map(|members| members.purge_some_expired(now_ms, tombstones, usize::MAX, visit)).sum()
     }
 
-    /// Adds to the counter of the newest incarnation (INCR).
+    /// Adds to the counter of the newest generation (INCR).
     pub fn add(&mut self, write: &Write, by: i128) {
         self.clear_deadlines_if_missing(write.now_ms);
-        self.flatten_if(write, Incarnation::is_overlaid);
+        self.flatten_if(write, Generation::is_overlaid);
         if by == 0 && self.kind(write.now_ms).is_none() {
             // A counter cell without increments is not visible, so `INCRBY k 0` on a missing key
             // writes `0`.
@@ -198,7 +195,7 @@ impl Key {
         };
         if !by.is_zero() || !is_shown {
             self.clear_deadlines_if_missing(write.now_ms);
-            self.flatten_if(write, Incarnation::is_overlaid);
+            self.flatten_if(write, Generation::is_overlaid);
             // Adding 0 creates a missing key and normalises the number: `3.0` becomes `3`. It must
             // not write the base as SET does, because that could win over a concurrent SET.
             self.writable(write).counter.add_decimal(write.tag, &by);
@@ -210,7 +207,7 @@ impl Key {
     /// SETRANGE).
     pub fn set_string(&mut self, write: &Write, value: &[u8], deadline: Deadline) {
         self.clear_deadlines_if_missing(write.now_ms);
-        self.incarnations.iter_mut().for_each(|incarnation| incarnation.delete(write));
+        self.generations.iter_mut().for_each(|generation| generation.delete(write));
         self.writable(write).counter.write(write.tag, value);
         match deadline {
             Deadline::Keep => {}
@@ -233,18 +230,18 @@ impl Key {
 
     /// Adds a member to a set (SADD and its variants). Returns true if the member is new.
     ///
-    /// The member is also written in older incarnations that have it. Otherwise it would outlive
+    /// The member is also written in older generations that have it. Otherwise it would outlive
     /// its new deadline there.
     pub fn insert(&mut self, write: &Write, member: &[u8], deadline: MemberDeadline) -> bool {
         self.change_member::<()>(write, member, deadline, |()| {})
     }
 
-    /// Removes a member from every incarnation of a set (SREM). Returns true if the member existed.
+    /// Removes a member from every generation of a set (SREM). Returns true if the member existed.
     pub fn remove(&mut self, write: &Write, member: &[u8]) -> bool {
         self.remove_member::<()>(write, member)
     }
 
-    /// Sets or clears the deadline of every incarnation that has not expired (EXPIRE, PERSIST).
+    /// Sets or clears the deadline of every generation that has not expired (EXPIRE, PERSIST).
     pub fn set_deadline(&mut self, write: &Write, at_ms: Option<u64>) {
         self.present_mut(write.now_ms).for_each(|it| it.deadline.write(write.tag, at_ms));
         self.withdraw_offers(write.now_ms);
@@ -266,14 +263,14 @@ impl Key {
         result
     }
 
-    /// Resets everything that this node has seen, in every incarnation (DEL). Deadlines stay,
+    /// Resets everything that this node has seen, in every generation (DEL). Deadlines stay,
     /// because they apply to concurrent writes of other nodes. A write that creates the key again
     /// resets them, and so does [`Key::reset_unused_deadlines`].
     pub fn delete(&mut self, write: &Write) {
-        for incarnation in &mut self.incarnations {
-            incarnation.delete(write);
+        for generation in &mut self.generations {
+            generation.delete(write);
             if is_planted!(DelWritesBase) {
-                incarnation.counter.write_nothing(write.tag);
+                generation.counter.write_nothing(write.tag);
             }
         }
         if write.tombstones == Tombstones::Drop {
@@ -285,9 +282,9 @@ impl Key {
     /// stay: the client has not got them, and another node may have renewed them.
     pub fn take_string(&mut self, write: &Write, replacement: Option<&[u8]>) {
         self.clear_deadlines_if_missing(write.now_ms);
-        let is_spared = |it: &Incarnation| it.is_past(write.now_ms) && it.counter.is_counted();
-        let taken = self.incarnations.iter_mut().filter(|it| !is_spared(it));
-        taken.for_each(|incarnation| incarnation.delete(write));
+        let is_spared = |it: &Generation| it.is_past(write.now_ms) && it.counter.is_counted();
+        let taken = self.generations.iter_mut().filter(|it| !is_spared(it));
+        taken.for_each(|generation| generation.delete(write));
         if let Some(value) = replacement {
             self.writable(write).counter.write(write.tag, value);
             self.set_deadline(write, None);
@@ -298,59 +295,59 @@ impl Key {
     /// delta has a causal gap: an earlier one was missed, and the whole key must be pulled.
     pub fn merge(&mut self, other: &Key, tombstones: Tombstones) -> bool {
         let mut is_contiguous = true;
-        for theirs in &other.incarnations {
-            let found = self.incarnations.binary_search_by_key(&theirs.id, Incarnation::id);
+        for theirs in &other.generations {
+            let found = self.generations.binary_search_by_key(&theirs.id, Generation::id);
             let at = found.unwrap_or_else(|at| {
-                // The state is merged into an empty incarnation and not copied, because what has
+                // The state is merged into an empty generation and not copied, because what has
                 // expired by the sender's clock may still be live by this node's.
-                self.incarnations.insert(at, Incarnation::new(theirs.id));
+                self.generations.insert(at, Generation::new(theirs.id));
                 at
             });
-            is_contiguous &= self.incarnations[at].merge(theirs, tombstones);
+            is_contiguous &= self.generations[at].merge(theirs, tombstones);
         }
         is_contiguous
     }
 
     pub fn max_stamp(&self) -> Stamp {
-        self.incarnations.iter().map(Incarnation::max_stamp).max().unwrap_or_default()
+        self.generations.iter().map(Generation::max_stamp).max().unwrap_or_default()
     }
 
     pub fn heap_bytes(&self) -> usize {
-        let spilled = if self.incarnations.spilled() { self.incarnations.capacity() } else { 0 };
-        let parts = self.incarnations.iter().map(|incarnation| {
-            let members = incarnation.collections.each().map(|(_, members)| members.heap_bytes());
-            incarnation.counter.heap_bytes() + members.sum::<usize>()
+        let spilled = if self.generations.spilled() { self.generations.capacity() } else { 0 };
+        let parts = self.generations.iter().map(|generation| {
+            let members = generation.collections.each().map(|(_, members)| members.heap_bytes());
+            generation.counter.heap_bytes() + members.sum::<usize>()
         });
-        spilled * size_of::<Incarnation>() + parts.sum::<usize>()
+        spilled * size_of::<Generation>() + parts.sum::<usize>()
     }
 
-    /// The incarnations that have not expired, without offers.
-    fn present(&self, now_ms: u64) -> impl Iterator<Item = &Incarnation> {
-        self.incarnations.iter().filter(move |it| !it.is_past(now_ms) && !it.is_offer())
+    /// The generations that have not expired, without offers.
+    fn present(&self, now_ms: u64) -> impl Iterator<Item = &Generation> {
+        self.generations.iter().filter(move |it| !it.is_past(now_ms) && !it.is_offer())
     }
 
-    fn present_mut(&mut self, now_ms: u64) -> impl Iterator<Item = &mut Incarnation> {
-        self.incarnations.iter_mut().filter(move |it| !it.is_past(now_ms) && !it.is_offer())
+    fn present_mut(&mut self, now_ms: u64) -> impl Iterator<Item = &mut Generation> {
+        self.generations.iter_mut().filter(move |it| !it.is_past(now_ms) && !it.is_offer())
     }
 
-    /// The collections of all incarnations, expired ones included.
+    /// The collections of all generations, expired ones included.
     fn collections_mut(&mut self) -> impl Iterator<Item = &mut dyn FullMembers> {
-        self.incarnations.iter_mut().flat_map(|incarnation| incarnation.collections.each_mut())
+        self.generations.iter_mut().flat_map(|generation| generation.collections.each_mut())
     }
 
     /// Clears the deadlines of a key that users do not see, so that a new key begins without one.
     fn clear_deadlines_if_missing(&mut self, now_ms: u64) {
         if self.kind(now_ms).is_none() {
-            self.present_mut(now_ms).for_each(|incarnation| incarnation.deadline.reset());
+            self.present_mut(now_ms).for_each(|generation| generation.deadline.reset());
             self.withdraw_offers(now_ms);
         }
     }
 
-    /// The incarnation that receives a write: the newest one or, if that has expired, a new one.
+    /// The generation that receives a write: the newest one or, if that has expired, a new one.
     /// The id of the new one is the tag of the expired deadline, so all nodes that see the same
-    /// deadline pass open the same incarnation.
-    fn writable(&mut self, write: &Write) -> &mut Incarnation {
-        if is_planted!(SingleIncarnation) {
+    /// deadline pass open the same generation.
+    fn writable(&mut self, write: &Write) -> &mut Generation {
+        if is_planted!(SingleGeneration) {
             return self.writable_again(write);
         }
         let id = match self.newest() {
@@ -359,39 +356,39 @@ impl Key {
             Some(_) => None,
         };
         if let Some(id) = id {
-            // If an older incarnation has not expired, the key exists, and keeps its visible
+            // If an older generation has not expired, the key exists, and keeps its visible
             // deadline.
-            let mut incarnation = Incarnation::new(id);
+            let mut generation = Generation::new(id);
             if let Some(at_ms) = self.deadline_ms(write.now_ms) {
-                incarnation.deadline.write(write.tag, Some(at_ms));
+                generation.deadline.write(write.tag, Some(at_ms));
             } else if let Some(older) =
                 self.present(write.now_ms).filter(|it| it.has_value()).last()
             {
-                incarnation.share_deadline_of(older.id, write);
+                generation.share_deadline_of(older.id, write);
             }
-            match self.incarnations.binary_search_by_key(&id, |incarnation| incarnation.id) {
-                // This case cannot occur, because the deadline of the newest incarnation is later
+            match self.generations.binary_search_by_key(&id, |generation| generation.id) {
+                // This case cannot occur, because the deadline of the newest generation is later
                 // than its id.
-                Ok(at) => self.incarnations[at] = incarnation,
-                Err(at) => self.incarnations.insert(at, incarnation),
+                Ok(at) => self.generations[at] = generation,
+                Err(at) => self.generations.insert(at, generation),
             }
         }
-        let newest = self.incarnations.iter().rposition(|incarnation| !incarnation.is_offer());
-        &mut self.incarnations[newest.unwrap_or(0)]
+        let newest = self.generations.iter().rposition(|generation| !generation.is_offer());
+        &mut self.generations[newest.unwrap_or(0)]
     }
 
-    /// [`Key::writable`] with the planted defect `SingleIncarnation`, which empties an expired
-    /// incarnation and reuses it.
-    fn writable_again(&mut self, write: &Write) -> &mut Incarnation {
-        if self.incarnations.is_empty() {
-            self.incarnations.push(Incarnation::new(Tag::NEVER));
+    /// [`Key::writable`] with the planted defect `SingleGeneration`, which empties an expired
+    /// generation and reuses it.
+    fn writable_again(&mut self, write: &Write) -> &mut Generation {
+        if self.generations.is_empty() {
+            self.generations.push(Generation::new(Tag::NEVER));
         }
-        let newest = self.incarnations.len() - 1;
-        let incarnation = &mut self.incarnations[newest];
-        if incarnation.is_past(write.now_ms) {
-            incarnation.delete(write);
-            incarnation.deadline.write(write.tag, None);
+        let newest = self.generations.len() - 1;
+        let generation = &mut self.generations[newest];
+        if generation.is_past(write.now_ms) {
+            generation.delete(write);
+            generation.deadline.write(write.tag, None);
         }
-        incarnation
+        generation
     }
 }

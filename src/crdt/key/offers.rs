@@ -1,26 +1,26 @@
-//! Gives a deadline to an incarnation that its EXPIRE has not reached (docs/design/expiry.md).
+//! Gives a deadline to a generation that its EXPIRE has not reached (docs/design/expiry.md).
 //!
 //! An EXPIRE that finds no key may have overtaken the write that creates it. It leaves an *offer*:
-//! an incarnation that has only the deadline, and that is never written to. An incarnation with a
-//! value and no deadline *adopts* the deadline of an offer, or of another incarnation.
+//! a generation that has only the deadline, and that is never written to. A generation with a
+//! value and no deadline *adopts* the deadline of an offer, or of another generation.
 
 use super::Key;
 use super::dropped::{Dropped, DroppedPart};
 use crate::deadline::{REACH_MS, SAME_REQUEST_MS};
-use crate::{DeadlineRegister, Incarnation, Write};
+use crate::{DeadlineRegister, Generation, Write};
 use headcount_base::{Replica, Stamp, Tag, is_planted};
 
-/// Which deadlines an incarnation may adopt.
+/// Which deadlines a generation may adopt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Adoption {
-    /// The incarnation's own EXPIRE may still be on its way. It adopts an expired deadline only
+    /// The generation's own EXPIRE may still be on its way. It adopts an expired deadline only
     /// from an offer.
     Cautious,
     /// The node has the writes of all members, so any deadline applies.
     Confirmed,
 }
 
-impl Incarnation {
+impl Generation {
     pub(super) fn is_offer(&self) -> bool {
         self.id.replica.is_for_deadlines() && self.has_only_deadline()
     }
@@ -30,22 +30,23 @@ impl Incarnation {
         self.is_offer() && self.deadline.tag().stamp.ms() + REACH_MS < now_ms
     }
 
-    /// Makes a new incarnation adopt whichever deadline an older one gets. Its writer has found the
-    /// key, so it will send no EXPIRE. The mark is a register that any deadline wins over.
+    /// Makes a new generation adopt whichever deadline an older one gets. Its writer has found the
+    /// key, so it will send no EXPIRE. `origin` names the older one in a register that any deadline
+    /// wins over.
     pub(super) fn share_deadline_of(&mut self, older: Tag, write: &Write) {
-        let mark = Tag::new(Stamp(older.stamp.0 + 1), write.replica().for_deadlines());
-        if mark < self.id {
-            self.deadline.write(mark, None);
+        let origin = Tag::new(Stamp(older.stamp.0 + 1), write.replica().for_deadlines());
+        if origin < self.id {
+            self.deadline.write(origin, None);
         }
     }
 
-    /// The stamp in the id of the older incarnation whose deadline this one waits for.
+    /// The stamp in the id of the older generation whose deadline this one waits for.
     pub fn shares_deadline_of(&self) -> Option<Stamp> {
-        let mark = self.deadline.tag();
-        mark.stamp.0.checked_sub(1).filter(|_| mark.replica.is_for_deadlines()).map(Stamp)
+        let origin = self.deadline.tag();
+        origin.stamp.0.checked_sub(1).filter(|_| origin.replica.is_for_deadlines()).map(Stamp)
     }
 
-    /// The tag with which this incarnation, which was `created` at that stamp, adopts a deadline.
+    /// The tag with which this generation, which was `created` at that stamp, adopts a deadline.
     fn tag_for_adopted(&self, deadline: DeadlineRegister, created: Stamp, write: &Write) -> Tag {
         let (own, tag) = (self.id.max(self.deadline.tag()), deadline.tag());
         if self.deadline.at_ms().is_none() && tag.stamp.ms() > created.ms() + SAME_REQUEST_MS {
@@ -61,7 +62,7 @@ impl Incarnation {
         }
     }
 
-    /// Whether the `deadline` of the incarnation `of` is an offer that renews this one in time.
+    /// Whether the `deadline` of the generation `of` is an offer that renews this one in time.
     fn is_renewed_by(&self, of: Tag, deadline: DeadlineRegister) -> bool {
         of.replica.is_for_deadlines()
             && deadline.tag() > self.deadline.tag()
@@ -69,7 +70,7 @@ impl Incarnation {
             && !self.is_past(deadline.tag().stamp.ms())
     }
 
-    /// Whether the `deadline` of the incarnation `of` applies to this one, which has none.
+    /// Whether the `deadline` of the generation `of` applies to this one, which has none.
     fn may_adopt(&self, of: Tag, deadline: DeadlineRegister, created: Stamp) -> bool {
         let (tag, own) = (deadline.tag(), self.deadline.tag());
         let is_in_time = created < tag.stamp || !deadline.is_past(created.ms());
@@ -91,10 +92,10 @@ impl Key {
         if let Some(offer) = own {
             return offer.deadline.write(write.tag, Some(at_ms));
         }
-        // The tag of a deadline has to exceed the id of its incarnation.
-        let mut offer = Incarnation::new(Tag::new(Stamp(write.stamp().0 - 1), replica));
+        // The tag of a deadline has to exceed the id of its generation.
+        let mut offer = Generation::new(Tag::new(Stamp(write.stamp().0 - 1), replica));
         offer.deadline.write(write.tag, Some(at_ms));
-        self.put_back([Key { incarnations: [offer].into() }]);
+        self.put_back([Key { generations: [offer].into() }]);
     }
 
     /// Withdraws the offers, because a later command decides the deadline.
@@ -104,7 +105,7 @@ impl Key {
 
     /// The highest deadline of the offers, unless all have expired or were withdrawn.
     pub fn offered_ms(&self, now_ms: u64) -> Option<u64> {
-        let offers = self.incarnations.iter().filter(|it| it.is_offer() && !it.is_past(now_ms));
+        let offers = self.generations.iter().filter(|it| it.is_offer() && !it.is_past(now_ms));
         offers.filter_map(|offer| offer.deadline.at_ms()).max()
     }
 
@@ -116,9 +117,9 @@ impl Key {
         may_drop: impl Fn(Tag) -> bool,
         dropped: &mut Dropped,
     ) -> bool {
-        self.incarnations.retain(|it| {
+        self.generations.retain(|it| {
             let goes = it.is_old_offer(from_ms) && may_drop(it.id);
-            dropped.0.extend(goes.then_some((it.id, DroppedPart::Incarnation)));
+            dropped.0.extend(goes.then_some((it.id, DroppedPart::Generation)));
             !goes
         });
         self.offers_mut(now_ms).any(|offer| may_drop(offer.id))
@@ -126,11 +127,11 @@ impl Key {
 
     /// Drops the offers that no key which is created from `from_ms` on can adopt.
     pub fn drop_old_offers(&mut self, from_ms: u64) {
-        self.incarnations.retain(|incarnation| !incarnation.is_old_offer(from_ms));
+        self.generations.retain(|generation| !generation.is_old_offer(from_ms));
     }
 
-    /// Gives each incarnation that has a value the latest deadline that it may adopt.
-    /// `set_aside` has the ids and deadlines of further incarnations of the key. Returns whether
+    /// Gives each generation that has a value the latest deadline that it may adopt.
+    /// `set_aside` has the ids and deadlines of further generations of the key. Returns whether
     /// peers have to receive a change.
     pub fn adopt_deadlines(
         &mut self,
@@ -139,8 +140,8 @@ impl Key {
         set_aside: impl Iterator<Item = (Tag, DeadlineRegister)> + Clone,
     ) -> bool {
         let mut has_changed = false;
-        for at in (0..self.incarnations.len()).filter(|_| !is_planted!(DeadlineNotAdopted)) {
-            let mine = &self.incarnations[at];
+        for at in (0..self.generations.len()).filter(|_| !is_planted!(DeadlineNotAdopted)) {
+            let mine = &self.generations[at];
             let types = mine.live_types().filter(|(_, kind)| kind.rules().takes_deadline);
             let Some((created, _)) = types.max() else { continue };
             let applies = |&(of, deadline): &(Tag, DeadlineRegister)| match mine.deadline.at_ms() {
@@ -154,18 +155,18 @@ impl Key {
                         && mine.may_adopt(of, deadline, created)
                 }
             };
-            let all = self.incarnations.iter().map(|it| (it.id, it.deadline));
+            let all = self.generations.iter().map(|it| (it.id, it.deadline));
             let deadlines = all.chain(set_aside.clone()).filter(applies).map(|(_, it)| it);
             let Some(latest) = deadlines.max_by_key(DeadlineRegister::tag) else { continue };
             let tag = mine.tag_for_adopted(latest, created, write);
-            self.incarnations[at].deadline.write(tag, latest.at_ms());
+            self.generations[at].deadline.write(tag, latest.at_ms());
             has_changed = true;
         }
         has_changed
     }
 
-    fn offers_mut(&mut self, now_ms: u64) -> impl Iterator<Item = &mut Incarnation> {
-        self.incarnations.iter_mut().filter(move |it| it.is_offer() && !it.is_past(now_ms))
+    fn offers_mut(&mut self, now_ms: u64) -> impl Iterator<Item = &mut Generation> {
+        self.generations.iter_mut().filter(move |it| it.is_offer() && !it.is_past(now_ms))
     }
 }
 

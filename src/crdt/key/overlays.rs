@@ -1,9 +1,9 @@
 //! Writes bits and HyperLogLog registers over the string of a key.
 
 use super::{Deadline, Key};
-use crate::{Incarnation, Write};
+use crate::{Generation, Write};
 
-impl Incarnation {
+impl Generation {
     /// Whether bits or registers are live.
     pub(super) fn is_overlaid(&self) -> bool {
         self.counter.is_overlaid()
@@ -28,16 +28,16 @@ impl Key {
     /// Writes bits over the visible string (SETBIT, BITFIELD). The value of a counter or
     /// HyperLogLog is first written as the base, as by SET.
     ///
-    /// A cleared bit is also cleared in older incarnations that have it set. Otherwise it would
+    /// A cleared bit is also cleared in older generations that have it set. Otherwise it would
     /// come back when the newest one expires.
     pub fn put_bits(&mut self, write: &Write, bits: impl IntoIterator<Item = (u32, bool)>) {
         self.clear_deadlines_if_missing(write.now_ms);
-        self.flatten_if(write, Incarnation::blocks_bits);
+        self.flatten_if(write, Generation::blocks_bits);
         self.writable(write);
         let Some((newest, older)) = self.split_newest() else { return };
         for (position, bit) in bits {
             newest.counter.put_bit(write, position, bit);
-            let is_set = |old: &&mut Incarnation| {
+            let is_set = |old: &&mut Generation| {
                 !bit && !old.is_past(write.now_ms) && old.counter.shows_bit(position)
             };
             older
@@ -51,15 +51,15 @@ impl Key {
     /// PFMERGE). A string with bits over it is first flattened into the base, as by SET.
     pub fn raise_registers(&mut self, write: &Write, raised: impl IntoIterator<Item = (u16, u8)>) {
         self.clear_deadlines_if_missing(write.now_ms);
-        self.flatten_if(write, Incarnation::blocks_registers);
+        self.flatten_if(write, Generation::blocks_registers);
         let counter = &mut self.writable(write).counter;
         let each = raised.into_iter();
         each.for_each(|(register, rank)| counter.raise_register(write, register, rank));
     }
 
     /// Replaces the value by its visible string, as a SET of that string would, if `blocks` is true
-    /// for an incarnation that has not expired.
-    pub(super) fn flatten_if(&mut self, write: &Write, blocks: impl Fn(&Incarnation) -> bool) {
+    /// for a generation that has not expired.
+    pub(super) fn flatten_if(&mut self, write: &Write, blocks: impl Fn(&Generation) -> bool) {
         if !self.present(write.now_ms).any(blocks) {
             return;
         }

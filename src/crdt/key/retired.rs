@@ -1,8 +1,8 @@
-//! Folds the state of retired writers in all incarnations of a key (docs/design/folding.md).
+//! Folds the state of retired writers in all generations of a key (docs/design/folding.md).
 
 use super::Key;
 use crate::{
-    Field, Fold, FoldChange, FoldStep, Incarnation, RetiredWriters, Score, Tombstones, Value, Write,
+    Field, Fold, FoldChange, FoldStep, Generation, RetiredWriters, Score, Tombstones, Value, Write,
 };
 use headcount_base::{Name, Replica, Stamp};
 
@@ -17,7 +17,7 @@ impl Key {
     /// receive a change.
     pub fn fold(&mut self, write: &Write, step: FoldStep, fold: &Fold, names: &[Name]) -> bool {
         let mut has_changed = false;
-        for Incarnation { counter, collections, .. } in self.present_mut(write.now_ms) {
+        for Generation { counter, collections, .. } in self.present_mut(write.now_ms) {
             let change = names
                 .is_empty()
                 .then(|| counter.fold_change(FoldChange::Step(step, fold), counter));
@@ -39,8 +39,8 @@ impl Key {
     /// Resets the counter cells that `newer` has folded, so that they count once when the two
     /// states are merged.
     pub fn supersede_by(&mut self, newer: &Key, change: FoldChange<'_>, tombstones: Tombstones) {
-        for mine in &mut self.incarnations {
-            let Some(theirs) = newer.incarnations.iter().find(|it| it.id == mine.id) else {
+        for mine in &mut self.generations {
+            let Some(theirs) = newer.generations.iter().find(|it| it.id == mine.id) else {
                 continue;
             };
             let resets = mine.counter.fold_change(change, &theirs.counter);
@@ -53,14 +53,14 @@ impl Key {
 
     /// As [`Count::omit_inactive`](crate::Count::omit_inactive), for any counter.
     pub fn omit_inactive(&mut self, active: &[Replica], since: Stamp) {
-        let lasting = self.incarnations.iter_mut().filter(|it| it.deadline.is_clear_since(since));
-        lasting.for_each(|incarnation| incarnation.counter.omit_inactive(active));
+        let lasting = self.generations.iter_mut().filter(|it| it.deadline.is_clear_since(since));
+        lasting.for_each(|generation| generation.counter.omit_inactive(active));
     }
 }
 
 fn supersede<V: Value>(
-    mine: &mut Incarnation,
-    newer: &Incarnation,
+    mine: &mut Generation,
+    newer: &Generation,
     change: FoldChange<'_>,
     tombstones: Tombstones,
 ) {

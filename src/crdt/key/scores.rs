@@ -1,17 +1,17 @@
-//! Scores in a key's sorted sets, over all its incarnations.
+//! Scores in a key's sorted sets, over all its generations.
 
 use super::Key;
 use crate::{MemberDeadline, Score, Write};
 
 impl Key {
-    /// The score of a member over all incarnations, or `None` if it does not exist.
+    /// The score of a member over all generations, or `None` if it does not exist.
     /// [`Key::purge_expired`] must run first.
     pub fn score(&self, now_ms: u64, name: &[u8]) -> Option<f64> {
         Score::combined(self.members::<Score>(now_ms).filter_map(|set| set.get(name)))
     }
 
     /// Writes a score (ZADD). The observed part of the old score is reset, and the member is
-    /// removed from older incarnations.
+    /// removed from older generations.
     pub fn write_score(
         &mut self,
         write: &Write,
@@ -22,7 +22,7 @@ impl Key {
         self.replace_member(write, name, deadline, |it: &mut Score| it.write(write.tag, score));
     }
 
-    /// Increments the score in the newest incarnation so that the visible score becomes `to`
+    /// Increments the score in the newest generation so that the visible score becomes `to`
     /// (ZINCRBY).
     pub fn count_score_to(&mut self, write: &Write, name: &[u8], to: f64) {
         let (_, deadline) = self.begin_change::<Score>(write, name, MemberDeadline::Keep);
@@ -30,7 +30,7 @@ impl Key {
         let set = self.newest_members::<Score>(write);
         let here = set.get(name).and_then(|score| score.get());
         let to_here = match (seen, here) {
-            // Older incarnations hold a part of the score.
+            // Older generations hold a part of the score.
             (Some(seen), here) if here != Some(seen) => here.unwrap_or(0.0) + (to - seen),
             _ => to,
         };

@@ -13,7 +13,7 @@ use std::borrow::Cow;
 pub enum Delta<'a> {
     Plain(Plain<'a>),
     Count(&'a Count),
-    /// The id and the deadline of a key's only incarnation, and the changes of its only collection
+    /// The id and the deadline of a key's only generation, and the changes of its only collection
     /// ([`Members::encode_delta`]).
     Members(Tag, DeadlineRegister, &'a dyn Members),
     /// As `Members`, for a hash. Peers get only this replica's count of a field that has nothing
@@ -36,7 +36,7 @@ pub enum Delta<'a> {
 pub enum DecodedState<'a> {
     Plain(Plain<'a>),
     Count(Count),
-    /// The id, the deadline and the only collection of a key's only incarnation.
+    /// The id, the deadline and the only collection of a key's only generation.
     Members(Tag, DeadlineRegister, MembersDelta<'a>),
     /// As `Members`, for a hash with one count of one field.
     FieldCount(Tag, DeadlineRegister, CountDelta<'a>),

@@ -2,17 +2,17 @@
 
 use super::Key;
 use super::offers::just_after;
-use crate::{Incarnation, Write};
+use crate::{Generation, Write};
 use headcount_base::{Stamp, Tag};
 
-impl Incarnation {
+impl Generation {
     /// Whether one SET with XX has written both the string and the deadline.
     pub fn has_deadline_of_update(&self) -> bool {
         self.counter.base().is_update() && self.counter.base().tag() == self.deadline.tag()
     }
 
     /// Whether a merge would give the deadline of this update to the string of `other`.
-    fn is_stale_beside(&self, other: &Incarnation) -> bool {
+    fn is_stale_beside(&self, other: &Generation) -> bool {
         let origin = other.counter.base().origin();
         self.has_deadline_of_update()
             && origin > self.counter.base().origin()
@@ -27,8 +27,8 @@ impl Key {
     pub fn overrule_stale_updates(&mut self, write: &Write, theirs: &Key) -> bool {
         let (mut has_changed, is_own) =
             (false, |tag: Tag| tag.replica.node == write.replica().node);
-        for theirs in &theirs.incarnations {
-            let Some(mine) = self.incarnations.iter_mut().find(|it| it.id == theirs.id) else {
+        for theirs in &theirs.generations {
+            let Some(mine) = self.generations.iter_mut().find(|it| it.id == theirs.id) else {
                 continue;
             };
             let (stale, at_ms) =

@@ -3,40 +3,40 @@
 use super::{DecodedState, Delta, Key, KeyDelta};
 use crate::wire::{Decoder, Encoder, flag_if};
 use crate::{
-    Collections, Count, CountDelta, Counter, DeadlineRegister, Incarnation, Kind, MembersDelta,
+    Collections, Count, CountDelta, Counter, DeadlineRegister, Generation, Kind, MembersDelta,
     Plain,
 };
 use headcount_base::Tag;
 use headcount_base::codec::Malformed;
 use smallvec::SmallVec;
 
-// Flags in the first byte of an incarnation: which parts follow.
+// Flags in the first byte of a generation: which parts follow.
 const ID: u8 = 1;
 const DEADLINE: u8 = 2;
 const AT: u8 = 4;
 const COUNTER: u8 = 8;
 const SET: u8 = 16;
-/// Another incarnation follows.
+/// Another generation follows.
 const MORE: u8 = 32;
-/// The byte that replaces the incarnations of a key that has none.
-const NO_INCARNATION: u8 = 64;
-/// The byte that replaces the incarnations before a [`StringPatch`](crate::StringPatch).
-const PATCH: u8 = NO_INCARNATION | COUNTER;
-/// The byte that replaces the incarnations of a key that was removed.
-const REMOVED: u8 = NO_INCARNATION | SET;
-/// The byte that replaces the incarnations before the name of a removed member.
-const REMOVED_MEMBER: u8 = NO_INCARNATION | ID;
+/// The byte that replaces the generations of a key that has none.
+const NO_GENERATION: u8 = 64;
+/// The byte that replaces the generations before a [`StringPatch`](crate::StringPatch).
+const PATCH: u8 = NO_GENERATION | COUNTER;
+/// The byte that replaces the generations of a key that was removed.
+const REMOVED: u8 = NO_GENERATION | SET;
+/// The byte that replaces the generations before the name of a removed member.
+const REMOVED_MEMBER: u8 = NO_GENERATION | ID;
 /// A second byte with flags follows.
 const OTHERS: u8 = 128;
 
 impl Encoder {
     /// Writes a whole key or a delta.
     pub fn key(&mut self, key: &Key) {
-        if key.incarnations.is_empty() {
-            return self.byte(NO_INCARNATION);
+        if key.generations.is_empty() {
+            return self.byte(NO_GENERATION);
         }
-        for (at, incarnation) in key.incarnations.iter().enumerate() {
-            self.incarnation(incarnation, flag_if(at + 1 < key.incarnations.len(), MORE));
+        for (at, generation) in key.generations.iter().enumerate() {
+            self.generation(generation, flag_if(at + 1 < key.generations.len(), MORE));
         }
     }
 
@@ -75,7 +75,7 @@ impl Encoder {
         }
     }
 
-    /// Begins a key that has only one incarnation and one collection in it.
+    /// Begins a key that has only one generation and one collection in it.
     fn only_collection(&mut self, id: Tag, deadline: &DeadlineRegister, kind: Kind) {
         self.flags(head_flags(id, deadline), flag_of(kind));
         self.head(id, deadline);
@@ -87,7 +87,7 @@ impl Encoder {
         self.plain_counter(plain);
     }
 
-    /// Writes the id and the deadline of an incarnation.
+    /// Writes the id and the deadline of a generation.
     fn head(&mut self, id: Tag, deadline: &DeadlineRegister) {
         if id != Tag::NEVER {
             self.tag(id);
@@ -100,7 +100,7 @@ impl Encoder {
         }
     }
 
-    /// Writes the flags of an incarnation: `first`, and those of its collections.
+    /// Writes the flags of a generation: `first`, and those of its collections.
     fn flags(&mut self, first: u8, collections: u16) {
         let [others, set] = collections.to_be_bytes();
         self.byte(first | set | flag_if(others != 0, OTHERS));
@@ -109,18 +109,18 @@ impl Encoder {
         }
     }
 
-    fn incarnation(&mut self, incarnation: &Incarnation, more: u8) {
-        let collections = incarnation.collections.each().map(|(kind, _)| flag_of(kind));
+    fn generation(&mut self, generation: &Generation, more: u8) {
+        let collections = generation.collections.each().map(|(kind, _)| flag_of(kind));
         let first = more
-            | head_flags(incarnation.id, &incarnation.deadline)
-            | flag_if(incarnation.counter != Counter::default(), COUNTER);
+            | head_flags(generation.id, &generation.deadline)
+            | flag_if(generation.counter != Counter::default(), COUNTER);
         self.flags(first, collections.fold(0, |all, flag| all | flag));
-        self.head(incarnation.id, &incarnation.deadline);
-        if incarnation.counter != Counter::default() {
-            incarnation.counter.encode(self);
+        self.head(generation.id, &generation.deadline);
+        if generation.counter != Counter::default() {
+            generation.counter.encode(self);
         }
         // Collections follow in the order of their flags.
-        incarnation.collections.each().for_each(|(_, members)| members.encode(self));
+        generation.collections.each().for_each(|(_, members)| members.encode(self));
     }
 }
 
@@ -173,7 +173,7 @@ impl<'a> Decoder<'a> {
         Ok(())
     }
 
-    /// Reads a key that has only one incarnation, and a single type in it. Returns false for any
+    /// Reads a key that has only one generation, and a single type in it. Returns false for any
     /// other.
     fn common_state(&mut self, state: &mut DecodedState<'a>) -> Result<bool, Malformed> {
         let flags = self.byte()?;
@@ -214,36 +214,36 @@ impl<'a> Decoder<'a> {
 
     /// Reads a whole key or a delta, to be merged into the local state.
     pub fn key(&mut self) -> Result<Key, Malformed> {
-        let mut incarnations: SmallVec<[Incarnation; 1]> = SmallVec::new();
+        let mut generations: SmallVec<[Generation; 1]> = SmallVec::new();
         loop {
             let flags = self.byte()?;
-            if flags == NO_INCARNATION && incarnations.is_empty() {
+            if flags == NO_GENERATION && generations.is_empty() {
                 break;
             }
             if flags & !(ID | DEADLINE | AT | COUNTER | SET | MORE | OTHERS) != 0 {
-                return Err(Malformed("an unknown kind of incarnation"));
+                return Err(Malformed("an unknown kind of generation"));
             }
             let others = if flags & OTHERS != 0 { self.byte()? } else { 0 };
             if (flags & OTHERS != 0) != (others != 0) {
-                return Err(Malformed("an unknown kind of incarnation"));
+                return Err(Malformed("an unknown kind of generation"));
             }
             let known = Kind::ALL.iter().fold(0, |all, kind| all | flag_of(*kind));
             if u16::from(others) << 8 & !known != 0 {
                 return Err(Malformed("a data type of a later release"));
             }
-            let incarnation = self.incarnation(flags, others)?;
-            if incarnations.last().is_some_and(|last| last.id >= incarnation.id) {
-                return Err(Malformed("incarnations out of order"));
+            let generation = self.generation(flags, others)?;
+            if generations.last().is_some_and(|last| last.id >= generation.id) {
+                return Err(Malformed("generations out of order"));
             }
-            incarnations.push(incarnation);
+            generations.push(generation);
             if flags & MORE == 0 {
                 break;
             }
         }
-        Ok(Key { incarnations })
+        Ok(Key { generations })
     }
 
-    fn incarnation(&mut self, flags: u8, others: u8) -> Result<Incarnation, Malformed> {
+    fn generation(&mut self, flags: u8, others: u8) -> Result<Generation, Malformed> {
         let (id, deadline) = self.head(flags)?;
         let counter = match flags & COUNTER {
             0 => Counter::default(),
@@ -251,7 +251,7 @@ impl<'a> Decoder<'a> {
         };
         let flags = u16::from_be_bytes([others, flags]);
         let collections = Collections::decode(self, |kind| flags & flag_of(kind) != 0)?;
-        Ok(Incarnation { id, deadline, counter, collections })
+        Ok(Generation { id, deadline, counter, collections })
     }
 
     #[inline]

@@ -150,7 +150,7 @@ impl Value for HeldAmounts {
     type Index = LimitIndex;
     type Series = ();
 
-    /// Joins all incarnations. A copy gets a single window, of the replica that makes it, because
+    /// Joins all generations. A copy gets a single window, of the replica that makes it, because
     /// the resets of an earlier copy would apply to the windows of other replicas.
     fn joined(key: &Key, write: &Write) -> Box<Limit> {
         // A reader passes no tag, and sees the original holders.

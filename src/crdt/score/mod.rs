@@ -69,7 +69,7 @@ impl Score {
         }
     }
 
-    /// The score of a member over several incarnations: their latest base, plus the increments of
+    /// The score of a member over several generations: their latest base, plus the increments of
     /// all of them.
     pub(crate) fn combined(scores: impl Iterator<Item = Score>) -> Option<f64> {
         let scores: SmallVec<[ReplicaMap<ScoreShare>; 1]> =

@@ -1,4 +1,4 @@
-//! What a merge does to the streams in all incarnations of a key.
+//! What a merge does to the streams in all generations of a key.
 
 use super::{PartKind, StreamPart};
 use crate::{Collection, Key, MembersDelta, Tombstones};
@@ -16,8 +16,8 @@ impl Key {
     /// Discards the order of arrival of the key's stream, as if its entries had arrived in the
     /// order of their ids.
     pub fn clear_arrival_order(&mut self) {
-        let incarnations = self.incarnations.iter_mut();
-        let streams = incarnations.filter_map(|it| it.collections.get_mut::<StreamPart>());
+        let generations = self.generations.iter_mut();
+        let streams = generations.filter_map(|it| it.collections.get_mut::<StreamPart>());
         streams.for_each(Collection::clear_arrival_order);
     }
 
@@ -25,9 +25,9 @@ impl Key {
     /// the state that was just `merged`. Returns whether there were any.
     pub fn remove_repeated_entries(&mut self, merged: &Key, tombstones: Tombstones) -> bool {
         let mut has_removed = false;
-        for theirs in &merged.incarnations {
+        for theirs in &merged.generations {
             if let Some(merged) = theirs.members::<StreamPart>()
-                && let Some(mine) = self.incarnations.iter_mut().find(|it| it.id == theirs.id)
+                && let Some(mine) = self.generations.iter_mut().find(|it| it.id == theirs.id)
                 && let Some(stream) = mine.collections.get_mut::<StreamPart>()
             {
                 has_removed |= stream.remove_repeated_entries(merged, tombstones);

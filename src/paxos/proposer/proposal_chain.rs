@@ -99,7 +99,7 @@ impl ProposalChain {
     ) {
         for pending in std::mem::take(waiting) {
             let fate = |attempt| match self.state.lineage.fate(self.version, attempt) {
-                // New voters may not know that an earlier incarnation of the key was collected, so
+                // New voters may not know that an earlier generation of the key was collected, so
                 // absence proves nothing here.
                 Fate::Absent
                     if pending.voters_changed

@@ -6,7 +6,7 @@ use crate::tombstones::Collector;
 use crate::wire::batch::{AnswerKind, DbKey, Deltas, StatesHead, report_too_large};
 use crate::wire::message::{KIND_STATES, SyncReply};
 use crate::wire::transfer::LargeCollection;
-use crate::wire::{EncodedFrame, Marks, VersionVector};
+use crate::wire::{EncodedFrame, Ties, VersionVector};
 use headcount_base::{Name, NodeId, Stamp, UnixMs, key_slot};
 use headcount_crdt::{Delta, Key};
 use headcount_store::{CollectionId, Keyspace, LargeKey, SlotSet, is_hidden, once_tokens};
@@ -15,8 +15,8 @@ use std::collections::HashSet;
 /// Approximate maximum size of the states that are added to an answer because they were merged
 /// atomically with requested ones.
 const ATOMIC_KEYS_BYTES: usize = 1 << 20;
-/// Maximum number of states that a round sends in pages without marks. They fill one usual page.
-const UNMARKED_MAX: u32 = 512;
+/// Maximum number of states that a round sends in pages without ties. They fill one usual page.
+const UNTIED_MAX: u32 = 512;
 /// Reading the state of a key takes as long as scanning this many.
 const LOOKUP_COST: usize = 4;
 
@@ -88,7 +88,7 @@ impl From<FoundStates> for PreparedAnswer {
 pub(crate) struct FoundStates {
     pub(super) deltas: Deltas,
     /// The states that multi-key commands have changed; `None` if that may be any of them.
-    marks: Option<Marks>,
+    ties: Option<Ties>,
     pub(super) of: AnswerKind,
     /// Whether the states may show a part of a command on a large collection and other keys.
     pub(crate) splits_commands: bool,
@@ -102,20 +102,20 @@ impl FoundStates {
         within: VersionVector,
         known: AnswerContext<'_>,
     ) -> FoundStates {
-        let (mut deltas, mut marks) = (Deltas::new(Stamp::at(known.now_ms)), Marks::default());
-        marks.may = within;
+        let (mut deltas, mut ties) = (Deltas::new(Stamp::at(known.now_ms)), Ties::default());
+        ties.may = within;
         for (((db, name), hops), written) in parts {
             let first = deltas.count();
             let part = known.keyspace.states().part(db, &name, &written);
             if let Some(part) = part.filter(|_| known.is_needed(db, key_slot(&name))) {
                 known.push(&mut deltas, db, &name, &part);
             }
-            (first..deltas.count()).for_each(|position| marks.add(position, hops));
+            (first..deltas.count()).for_each(|position| ties.add(position, hops));
         }
-        FoundStates { deltas, marks: Some(marks), of: AnswerKind::PARTS, splits_commands: false }
+        FoundStates { deltas, ties: Some(ties), of: AnswerKind::PARTS, splits_commands: false }
     }
 
-    /// Encodes the answer and its marks. `may` is an upper bound of the states in it, and it
+    /// Encodes the answer and its ties. `may` is an upper bound of the states in it, and it
     /// `needs` the commands of these batches. Peers must get the frames after all batches that were
     /// drained when the states were read. Otherwise a peer could learn of only one of the keys that
     /// a command wrote, and if this node died then, no peer would ever learn of the others.
@@ -125,14 +125,14 @@ impl FoundStates {
         may: &VersionVector,
         needs: VersionVector,
     ) -> impl Iterator<Item = EncodedFrame> + use<> {
-        let FoundStates { deltas, mut marks, of, .. } = self;
+        let FoundStates { deltas, mut ties, of, .. } = self;
         let head = StatesHead { round, of, may: may.clone(), states: deltas.count() };
-        marks.take_if(|_| head.states <= 1);
+        ties.take_if(|_| head.states <= 1);
         if !needs.is_empty() {
-            marks.get_or_insert_with(|| Marks::all(head.states)).needs = needs;
+            ties.get_or_insert_with(|| Ties::all(head.states)).needs = needs;
         }
-        let marks = marks.and_then(Marks::into_answer_frame);
-        marks.into_iter().chain([EncodedFrame::new(KIND_STATES, deltas.finish(&head))])
+        let ties = ties.and_then(Ties::into_answer_frame);
+        ties.into_iter().chain([EncodedFrame::new(KIND_STATES, deltas.finish(&head))])
     }
 }
 
@@ -142,9 +142,9 @@ pub(super) struct AnswerDraft<'a> {
     /// The collections that were left out, because their members have to be compared.
     pub(super) large: Vec<LargeCollection>,
     deltas: Deltas,
-    marks: Marks,
-    /// Whether the marks are sent. Without them the whole answer counts as one command.
-    is_marked: bool,
+    ties: Ties,
+    /// Whether the ties are sent. Without them the whole answer counts as one command.
+    is_tied: bool,
     lacked: Lacked<'a>,
     /// The keys of `lacked` that are in the answer.
     atomic_keys: HashSet<DbKey>,
@@ -159,8 +159,8 @@ impl<'a> AnswerDraft<'a> {
             known,
             large: Vec::new(),
             deltas: Deltas::new(Stamp::at(known.now_ms)),
-            marks: Marks::default(),
-            is_marked: lacked.is_complete,
+            ties: Ties::default(),
+            is_tied: lacked.is_complete,
             lacked,
             atomic_keys: HashSet::new(),
             splits_commands: false,
@@ -192,7 +192,7 @@ impl<'a> AnswerDraft<'a> {
         if self.lacked.contains((db, name)) {
             self.splits_commands |= is_large;
             self.atomic_keys.insert((db, Name::from_slice(name)));
-            (first..self.deltas.count()).for_each(|position| self.marks.add(position, 0));
+            (first..self.deltas.count()).for_each(|position| self.ties.add(position, 0));
         }
     }
 
@@ -212,7 +212,7 @@ impl<'a> AnswerDraft<'a> {
     /// Adds a part of a large collection.
     pub(super) fn add_members(&mut self, id: &CollectionId, part: Option<Key>) {
         part.iter().for_each(|part| self.known.push(&mut self.deltas, id.db, &id.name, part));
-        self.is_marked = true;
+        self.is_tied = true;
         self.splits_commands = true;
     }
 
@@ -252,18 +252,18 @@ impl<'a> AnswerDraft<'a> {
         Some(self.lacked.upto)
     }
 
-    /// Adds this page to the number of `unmarked` states of its round, or marks it if these are too
+    /// Adds this page to the number of `untied` states of its round, or ties it if these are too
     /// many. So many pages split the unlisted commands anyway, and the receiver would forward all
     /// of them in one frame.
-    pub(super) fn limit_unmarked(&mut self, unmarked: &mut u32) {
-        if !self.is_marked {
-            *unmarked = unmarked.saturating_add(self.deltas.count());
-            self.is_marked = *unmarked > UNMARKED_MAX;
+    pub(super) fn limit_untied(&mut self, untied: &mut u32) {
+        if !self.is_tied {
+            *untied = untied.saturating_add(self.deltas.count());
+            self.is_tied = *untied > UNTIED_MAX;
         }
     }
 
     pub(super) fn finish(self, of: AnswerKind) -> FoundStates {
-        let AnswerDraft { deltas, marks, is_marked, splits_commands, .. } = self;
-        FoundStates { deltas, marks: is_marked.then_some(marks), of, splits_commands }
+        let AnswerDraft { deltas, ties, is_tied, splits_commands, .. } = self;
+        FoundStates { deltas, ties: is_tied.then_some(ties), of, splits_commands }
     }
 }

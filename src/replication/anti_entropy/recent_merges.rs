@@ -7,8 +7,8 @@
 //! written atomically with others also has the states of those others, read at the same moment. The
 //! receiver merges an answer atomically.
 //!
-//! `Marks` ahead of the answer name these keys, and the receiver forwards only them together (see
-//! `atomic_writes`). A node that may have lost track of a command sends no marks. The receiver
+//! `Ties` ahead of the answer name these keys, and the receiver forwards only them together (see
+//! `atomic_writes`). A node that may have lost track of a command sends no ties. The receiver
 //! then has to take the whole answer for one command.
 
 use crate::wire::batch::DbKey;

@@ -2,7 +2,7 @@
 //!
 //! Members drop the same garbage at different times. A node that joins meanwhile lacks
 //! garbage that some still have, and one that restarts gets garbage back from its log. The same
-//! write then merges differently on different nodes: on one of them, an expired key incarnation may
+//! write then merges differently on different nodes: on one of them, an expired key generation may
 //! hide it. No version vector shows that, and a round cannot repair it while the garbage is there.
 //!
 //! A round can even bring that garbage to a node that has the write. The wait then begins again.

@@ -21,7 +21,7 @@ pub(crate) struct SyncServer {
     /// `recent_merges`).
     sent_merges: u64,
     /// Number of states in the pages that may have commands of which this node has lost track.
-    unmarked: u32,
+    untied: u32,
 }
 
 impl SyncServer {
@@ -117,7 +117,7 @@ impl SyncServer {
         let (mut page, transfer) = (self.draft(known), self.transfer.as_mut()?);
         let progress = transfer.fill(&mut page, |page, from| self.tombstones.fill(page, from));
         self.sent_merges = page.complete_commands().unwrap_or(self.sent_merges);
-        page.limit_unmarked(&mut self.unmarked);
+        page.limit_untied(&mut self.untied);
         let what = TransferReply::Page { progress, large: std::mem::take(&mut page.large) };
         let are_parts = transfer.is_of_tombstones();
         let states = page.finish(if are_parts { AnswerKind::PARTS } else { AnswerKind::WHOLE });

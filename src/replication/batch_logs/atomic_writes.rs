@@ -3,7 +3,7 @@
 use super::BatchLogs;
 use crate::members::MembershipView;
 use crate::wire::batch::ReceivedState;
-use crate::wire::{MARKED_MAX, Marked, Marks, OF_ANSWER, VersionVector};
+use crate::wire::{OF_ANSWER, TIED_MAX, Tied, Ties, VersionVector};
 use headcount_base::Replica;
 
 impl BatchLogs {
@@ -12,33 +12,33 @@ impl BatchLogs {
         &mut self,
         view: &MembershipView,
         (sender, seq): (Replica, u64),
-        marks: Option<Marks>,
+        ties: Option<Ties>,
         deltas: &[ReceivedState<'_>],
         bytes: usize,
     ) {
         let within = || VersionVector::from([(sender, seq)]);
-        if let Some(marks) = marks {
-            self.note_atomic_write(view, &within(), &marks, deltas, bytes);
-        } else if deltas.len() > MARKED_MAX {
-            // The batch may have such commands although it has no marks.
+        if let Some(ties) = ties {
+            self.note_atomic_write(view, &within(), &ties, deltas, bytes);
+        } else if deltas.len() > TIED_MAX {
+            // The batch may have such commands although it has no ties.
             let keys = deltas.iter().map(ReceivedState::key);
             self.recent_merges.note(&within(), keys.collect());
         }
     }
 
-    /// Remembers the marked states of a frame that has `bytes`. The states are needed if this node
+    /// Remembers the tied states of a frame that has `bytes`. The states are needed if this node
     /// writes to one of the keys before all members have the rest. The names are needed when peers
     /// pull one of the keys. `within` is the upper bound of the states, which are not merged yet.
     pub(crate) fn note_atomic_write(
         &mut self,
         view: &MembershipView,
         within: &VersionVector,
-        marks: &Marks,
+        ties: &Ties,
         states: &[ReceivedState<'_>],
         bytes: usize,
     ) {
-        let marked = marks.select(states);
-        let keys = marked.clone().map(|(state, _)| state.key());
+        let tied = ties.select(states);
+        let keys = tied.clone().map(|(state, _)| state.key());
         self.recent_merges.note(within, keys.collect());
         // Only a third node can see half of a command.
         let nodes = count_keepers(view);
@@ -46,17 +46,17 @@ impl BatchLogs {
             && view.others().nth(1).is_some()
             && self.outbound.atomic_writes().may_keep(bytes)
         {
-            let to_marked = |(it, hops): (&ReceivedState<'_>, u8)| Marked {
+            let to_tied = |(it, hops): (&ReceivedState<'_>, u8)| Tied {
                 key: it.key(),
                 state: it.state.to_key().into_owned(),
                 hops,
                 is_new: true,
             };
-            let marked = marked.map(to_marked).collect();
+            let tied = tied.map(to_tied).collect();
             // Only this node has waited for the needs of an answer.
             let follows =
-                if marks.are_of(OF_ANSWER) { VersionVector::new() } else { marks.needs.clone() };
-            self.outbound.note_atomic_write(within.clone(), follows, marked, bytes, nodes);
+                if ties.are_of(OF_ANSWER) { VersionVector::new() } else { ties.needs.clone() };
+            self.outbound.note_atomic_write(within.clone(), follows, tied, bytes, nodes);
         }
     }
 }

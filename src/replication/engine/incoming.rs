@@ -8,7 +8,7 @@ use crate::wire::batch::AnswerKind;
 use crate::wire::message::{
     ControlMessage, EmptyBatches, KIND_BATCH, KIND_CONTROL, KIND_EMPTY_BATCHES, KIND_STATES,
 };
-use crate::wire::{Marks, OF_ANSWER, Packet, PeerFrame, VersionVector, batch};
+use crate::wire::{OF_ANSWER, Packet, PeerFrame, Ties, VersionVector, batch};
 use headcount_base::{NodeId, Replica, Stamp};
 use headcount_store::Keyspace;
 
@@ -172,10 +172,10 @@ impl ReplicationEngine {
         if !self.logs.versions.is_new(sender, head.seq) {
             return Ok(());
         }
-        let marks = self.peers.get_mut(&node).and_then(|peer| peer.take_marks(head.seq));
-        let is_light = marks.is_none() && bytes <= LIGHT_BATCH_BYTES;
+        let ties = self.peers.get_mut(&node).and_then(|peer| peer.take_ties(head.seq));
+        let is_light = ties.is_none() && bytes <= LIGHT_BATCH_BYTES;
         let (mut merged, within) = (MergedFrame::default(), || [(sender, head.seq)].into());
-        if marks.is_none() && head.deltas > DECODED_MAX {
+        if ties.is_none() && head.deltas > DECODED_MAX {
             // A long batch is decoded twice, so that nothing of an invalid one is merged.
             let mut survey = Survey::default();
             states.read_in_pieces(|piece| survey = survey.with(keyspace, piece))?;
@@ -189,9 +189,9 @@ impl ReplicationEngine {
             self.accept_states(keyspace, node, (survey, head.stamp), now)?;
             self.merger.delay_if_planted(&mut deltas);
             // This node's upper bound has to cover forwarded states before they enter the store.
-            marks.iter().for_each(|marks| self.logs.versions.expect(&marks.may));
+            ties.iter().for_each(|ties| self.logs.versions.expect(&ties.may));
             let view = self.membership.view();
-            self.logs.note_atomic_batch(view, (sender, head.seq), marks, &deltas, bytes);
+            self.logs.note_atomic_batch(view, (sender, head.seq), ties, &deltas, bytes);
             self.merger.merge(&mut target!(self, keyspace, now), &deltas, &mut merged);
         }
         self.note_merged(keyspace, &merged, within, now);
@@ -228,10 +228,10 @@ impl ReplicationEngine {
         self.accept_states(keyspace, node, (survey, Stamp::NEVER), now)?;
         // The upper bound has to cover these states before any of them is in the store.
         self.logs.versions.expect(&head.may);
-        let marks = self.peers.get_mut(&node).and_then(|peer| peer.take_marks(OF_ANSWER));
-        let marks = marks.unwrap_or_else(|| Marks::all(head.states));
-        let within = if marks.may.is_empty() { &head.may } else { &marks.may };
-        self.logs.note_atomic_write(self.membership.view(), within, &marks, &states, payload.len());
+        let ties = self.peers.get_mut(&node).and_then(|peer| peer.take_ties(OF_ANSWER));
+        let ties = ties.unwrap_or_else(|| Ties::all(head.states));
+        let within = if ties.may.is_empty() { &head.may } else { &ties.may };
+        self.logs.note_atomic_write(self.membership.view(), within, &ties, &states, payload.len());
         let mut merged = MergedFrame::default();
         self.merger.merge(&mut target!(self, keyspace, now), &states, &mut merged);
         self.note_merged(keyspace, &merged, || head.may.clone(), now);

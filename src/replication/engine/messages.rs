@@ -124,7 +124,7 @@ impl ReplicationEngine {
                 peer.note_unheard(self.ticks.woke_ms(), now);
                 self.ticks.wake_soon();
             }
-            Packet::Marks(marks) => self.peers.note_marks(node, marks, &self.logs.versions),
+            Packet::Ties(ties) => self.peers.note_ties(node, ties, &self.logs.versions),
             Packet::SlotMap(slot_map) => self.learn_slot_map(keyspace, &slot_map),
             Packet::AckRequest(()) => {
                 // Another group needs more than an acknowledgement only for a step of a move.

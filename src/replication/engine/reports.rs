@@ -55,7 +55,7 @@ impl ReplicationEngine {
                 .is_none_or(|logged| vector::covers(logged, &holds)),
             "{holds:?} is reported before it is on disk"
         );
-        // With a journal, a key's incarnation is announced as causally stable only once that is
+        // With a journal, a key's generation is announced as causally stable only once that is
         // durable.
         let (stable, swept_ms) = journal.map_or(self.garbage.collector().stable(), Journal::stable);
         let (ended_fences, fences) = self.garbage.fence_report(facts.view);

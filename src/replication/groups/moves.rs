@@ -49,7 +49,7 @@ pub(crate) enum MoveEffect {
     /// Sync this node's log, whatever `appendfsync` says.
     Sync,
     /// Withdraw what was announced as causally stable: the fetched keys may have expired
-    /// incarnations that are not.
+    /// generations that are not.
     WithdrawStable,
     /// Merge this slot map, which begins the next step.
     ChangeSlotMap(SlotMap),

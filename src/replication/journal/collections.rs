@@ -9,27 +9,27 @@ use headcount_crdt::wire::{Decoder, Encoder};
 use headcount_store::ExpiredKey;
 use serde::{Deserialize, Serialize};
 
-/// Expired incarnations of keys: the payload of [`STABLE`] and [`DROPPED`] records.
+/// Expired generations of keys: the payload of [`STABLE`] and [`DROPPED`] records.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub struct ExpiredIncarnations {
-    /// When the incarnations became causally stable or were dropped (Unix ms). All their deadlines
+pub struct ExpiredGenerations {
+    /// When the generations became causally stable or were dropped (Unix ms). All their deadlines
     /// had passed by then.
     pub(crate) at_ms: UnixMs,
     of_keys: Vec<OfKey>,
 }
 
-/// A key's database and name, and the tags of the deadlines of its expired incarnations.
+/// A key's database and name, and the tags of the deadlines of its expired generations.
 type OfKey = (u16, Vec<u8>, Vec<(Stamp, Replica)>);
 
-impl ExpiredIncarnations {
-    /// The expired incarnations of `keys`; `None` if there are none.
-    pub(crate) fn of(keys: &[ExpiredKey], at_ms: UnixMs) -> Option<ExpiredIncarnations> {
-        let with_incarnations = keys.iter().filter(|key| !key.expired().is_empty());
+impl ExpiredGenerations {
+    /// The expired generations of `keys`; `None` if there are none.
+    pub(crate) fn of(keys: &[ExpiredKey], at_ms: UnixMs) -> Option<ExpiredGenerations> {
+        let with_generations = keys.iter().filter(|key| !key.expired().is_empty());
         let tags =
             |key: &ExpiredKey| key.expired().iter().map(|tag| (tag.stamp, tag.replica)).collect();
         let of_keys: Vec<_> =
-            with_incarnations.map(|key| (key.db, key.name.to_vec(), tags(key))).collect();
-        (!of_keys.is_empty()).then_some(ExpiredIncarnations { at_ms, of_keys })
+            with_generations.map(|key| (key.db, key.name.to_vec(), tags(key))).collect();
+        (!of_keys.is_empty()).then_some(ExpiredGenerations { at_ms, of_keys })
     }
 
     /// The database of each key.
@@ -37,7 +37,7 @@ impl ExpiredIncarnations {
         self.of_keys.iter().map(|(db, ..)| *db)
     }
 
-    /// The incarnations in the form that the store takes.
+    /// The generations in the form that the store takes.
     pub(crate) fn keys(self) -> Vec<ExpiredKey> {
         let expired_key = |(db, name, tags): OfKey| {
             let tags = tags.into_iter().map(|(stamp, replica)| Tag::new(stamp, replica));
@@ -47,14 +47,12 @@ impl ExpiredIncarnations {
     }
 }
 
-/// The record of a step; `None` if it has changed nothing. Tombstones follow the incarnations of a
+/// The record of a step; `None` if it has changed nothing. Tombstones follow the generations of a
 /// [`DROPPED`] record, where earlier releases ignore them.
 pub(super) fn record_of(step: &CollectorStep, at_ms: UnixMs) -> Option<JournalRecord> {
-    let (kind, incarnations, tombstones) = match step {
-        CollectorStep::Stable(keys) => (STABLE, ExpiredIncarnations::of(keys, at_ms)?, Vec::new()),
-        CollectorStep::Dropped(keys) => {
-            (DROPPED, ExpiredIncarnations::of(keys, at_ms)?, Vec::new())
-        }
+    let (kind, generations, tombstones) = match step {
+        CollectorStep::Stable(keys) => (STABLE, ExpiredGenerations::of(keys, at_ms)?, Vec::new()),
+        CollectorStep::Dropped(keys) => (DROPPED, ExpiredGenerations::of(keys, at_ms)?, Vec::new()),
         CollectorStep::Collected(keys) if keys.is_empty() => return None,
         CollectorStep::Collected(keys) => {
             let mut out = Encoder::new(Stamp::at(at_ms));
@@ -63,16 +61,16 @@ pub(super) fn record_of(step: &CollectorStep, at_ms: UnixMs) -> Option<JournalRe
                 out.bytes(name);
                 dropped.encode(&mut out);
             }
-            (DROPPED, ExpiredIncarnations::default(), out.finish())
+            (DROPPED, ExpiredGenerations::default(), out.finish())
         }
     };
     Some(JournalRecord {
         kind,
-        payload: [postcard::to_stdvec(&incarnations).ok()?, tombstones].concat(),
+        payload: [postcard::to_stdvec(&generations).ok()?, tombstones].concat(),
     })
 }
 
-/// Reads what follows the incarnations of a [`DROPPED`] record.
+/// Reads what follows the generations of a [`DROPPED`] record.
 pub(super) fn read_tombstones(bytes: &[u8]) -> Result<Vec<(u16, Name, Dropped)>, Malformed> {
     let mut keys = Vec::new();
     if !bytes.is_empty() {

@@ -7,9 +7,9 @@ pub(crate) const STATES: u8 = 2;
 /// Record kind: a `ReplicaState`, which is all that the node knows besides the states of its
 /// keys.
 pub(crate) const REPLICA_STATE: u8 = 3;
-/// Record kind: key incarnations that have become causally stable, as `ExpiredIncarnations`.
+/// Record kind: key generations that have become causally stable, as `ExpiredGenerations`.
 pub(crate) const STABLE: u8 = 4;
-/// Record kind: key incarnations that were dropped, as `ExpiredIncarnations`, and then
+/// Record kind: key generations that were dropped, as `ExpiredGenerations`, and then
 /// tombstones that were.
 pub(crate) const DROPPED: u8 = 5;
 /// Record kind: the node has dropped its whole state and continues as a new incarnation

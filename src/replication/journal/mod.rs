@@ -16,7 +16,7 @@ pub mod replay;
 mod replica_state;
 pub mod saving;
 
-use collections::ExpiredIncarnations;
+use collections::ExpiredGenerations;
 pub use coverage::without_states;
 pub(crate) use kinds::*;
 pub use replica_state::ReplicaState;
@@ -116,11 +116,11 @@ pub(crate) struct Journal {
     logged_holds: VersionVector,
     coverage: Coverage,
     /// The record groups that were taken and whose states would not survive a crash yet.
-    marks: VecDeque<PendingRecordGroup>,
+    pending: VecDeque<PendingRecordGroup>,
     /// The [`ReplicaState`] that was recorded last.
     replica_state: Option<ReplicaState>,
     reserved: Stamp,
-    /// The incarnations that are durably recorded as causally stable (see `Collector::stable`).
+    /// The generations that are durably recorded as causally stable (see `Collector::stable`).
     stable: (VersionVector, UnixMs),
     /// Number of record groups that were taken, over all boots.
     total_taken: u64,
@@ -197,7 +197,7 @@ impl Journal {
         let states = Deltas::new(Stamp::NEVER).finish(&());
         let fresh = FreshState { replica_state, count: 0, states };
         // The new incarnation does not hold what the previous one did.
-        self.marks.iter_mut().for_each(|mark| mark.claims.holds.clear());
+        self.pending.iter_mut().for_each(|it| it.claims.holds.clear());
         self.logged_holds.clear();
         // The record has no slot map, so the next one must have it.
         self.replica_state = None;
@@ -221,15 +221,15 @@ impl Journal {
         self.bytes
     }
 
-    /// The incarnations that are durably recorded as causally stable, in the form of
+    /// The generations that are durably recorded as causally stable, in the form of
     /// `Collector::stable`. Only these may be announced to peers.
     pub(crate) fn stable(&self) -> (&VersionVector, UnixMs) {
         (&self.stable.0, self.stable.1)
     }
 
-    /// Withdraws all claims that incarnations are causally stable.
+    /// Withdraws all claims that generations are causally stable.
     pub(crate) fn withdraw_stable(&mut self) {
-        let claims = self.marks.iter_mut().map(|mark| &mut mark.claims.stable);
+        let claims = self.pending.iter_mut().map(|it| &mut it.claims.stable);
         claims
             .chain([&mut self.stable])
             .for_each(|stable| *stable = (VersionVector::new(), UnixMs::ZERO));
@@ -239,7 +239,7 @@ impl Journal {
         self.reserved
     }
 
-    /// Whether the incarnations that `may` covers, and that had expired by the wall clock time
+    /// Whether the generations that `may` covers, and that had expired by the wall clock time
     /// `swept_ms`, are durably recorded as causally stable.
     pub(crate) fn is_durably_stable(&self, may: &VersionVector, swept_ms: UnixMs) -> bool {
         let (stable, upto_ms) = &self.stable;
@@ -373,8 +373,8 @@ impl Journal {
     /// Handles a drain that needs no records. It is durable as soon as the last record group is.
     pub(crate) fn skip_record_group(&mut self, claims: Claims, progress: &DrainProgress) {
         let Claims { drain, stable, .. } = claims;
-        match self.marks.back_mut() {
-            Some(mark) => (mark.claims.drain, mark.claims.stable) = (drain, stable),
+        match self.pending.back_mut() {
+            Some(it) => (it.claims.drain, it.claims.stable) = (drain, stable),
             None => {
                 self.stable = stable;
                 progress.set_durable(drain);
@@ -401,7 +401,7 @@ impl Journal {
         self.replica_state = Some(replica_state);
         self.bytes = 0;
         let drain = claims.drain;
-        self.marks.push_back(PendingRecordGroup {
+        self.pending.push_back(PendingRecordGroup {
             number: self.last_taken,
             total: self.total_taken,
             claims,
@@ -419,17 +419,17 @@ impl Journal {
     ) -> Option<VersionVector> {
         self.last_logged = self.last_logged.max(record_group);
         self.fenced_off.retain(|_, last| *last >= self.last_logged);
-        if let Some(mark) = self.marks.iter().rev().find(|mark| mark.number <= record_group) {
-            self.announced = mark.claims.announced.clone();
-            self.logged_holds.clone_from(&mark.claims.holds);
-            progress.set_logged(mark.claims.drain);
+        if let Some(it) = self.pending.iter().rev().find(|it| it.number <= record_group) {
+            self.announced = it.claims.announced.clone();
+            self.logged_holds.clone_from(&it.claims.holds);
+            progress.set_logged(it.claims.drain);
         }
         // Peers drop tombstones that this node has confirmed, so it confirms only what recovery
         // would read. That limit does not apply to a node without peers.
         let last = if is_alone { record_group } else { self.coverage.survives().min(record_group) };
         let mut durable = None;
-        while self.marks.front().is_some_and(|mark| mark.number <= last)
-            && let Some(PendingRecordGroup { total, claims, .. }) = self.marks.pop_front()
+        while self.pending.front().is_some_and(|it| it.number <= last)
+            && let Some(PendingRecordGroup { total, claims, .. }) = self.pending.pop_front()
         {
             durable = Some(claims.holds);
             (self.stable, self.total_durable) = (claims.stable, total);

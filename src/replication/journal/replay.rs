@@ -4,7 +4,7 @@
 use super::collections::read_tombstones;
 use super::replica_state::ReplicaState;
 use super::{
-    BATCH, COMPRESSED, DIVIDED_STATE, DROPPED, DROPPED_SLOTS, ExpiredIncarnations, FRESH_STATE,
+    BATCH, COMPRESSED, DIVIDED_STATE, DROPPED, DROPPED_SLOTS, ExpiredGenerations, FRESH_STATE,
     FreshState, OLD_NAMES, OPEN_BATCH, OWN, REMOVED, REMOVED_AND_BATCH, REPLICA_STATE, RESUMED,
     Removed, STABLE, STATE_IN_SAME_GROUPS, STATE_IN_SAME_VIEW, STATE_WITH_SAME_WRITES, STATES,
     SUSPENDED, has_states,
@@ -75,9 +75,9 @@ pub struct RecordStates<'a> {
 
 /// A recorded change that is not a merge.
 pub enum RecordedChange {
-    Stable(ExpiredIncarnations),
-    /// Expired incarnations, and tombstones by the databases and names of their keys.
-    Dropped(ExpiredIncarnations, Vec<(u16, Name, Dropped)>),
+    Stable(ExpiredGenerations),
+    /// Expired generations, and tombstones by the databases and names of their keys.
+    Dropped(ExpiredGenerations, Vec<(u16, Name, Dropped)>),
     /// Databases and names of removed keys.
     Removed(Vec<(u16, Name)>),
     DroppedSlots(SlotSet),
@@ -236,7 +236,7 @@ impl JournalReplay {
             }
             OLD_NAMES => self.take_old_names(read(&payload)?),
             STABLE => {
-                ReplayStep::Change(RecordedChange::Stable(incarnations(keyspace, &payload)?.0))
+                ReplayStep::Change(RecordedChange::Stable(generations(keyspace, &payload)?.0))
             }
             DROPPED => ReplayStep::Change(dropped(keyspace, &payload)?),
             REMOVED => ReplayStep::Change(removed(&payload)?.0),
@@ -267,13 +267,13 @@ impl JournalReplay {
         now_ms: UnixMs,
     ) -> Result<(), InputFault> {
         match change {
-            RecordedChange::Stable(key_incarnations) => {
-                let at_ms = key_incarnations.at_ms.max(now_ms);
-                keyspace.collector().mark_stable(&key_incarnations.keys(), GcCycle(0), at_ms.get());
+            RecordedChange::Stable(generations) => {
+                let at_ms = generations.at_ms.max(now_ms);
+                keyspace.collector().mark_stable(&generations.keys(), GcCycle(0), at_ms.get());
             }
-            RecordedChange::Dropped(key_incarnations, tombstones) => {
-                let at_ms = key_incarnations.at_ms.max(now_ms);
-                keyspace.collector().drop_stable(&key_incarnations.keys(), at_ms.get());
+            RecordedChange::Dropped(generations, tombstones) => {
+                let at_ms = generations.at_ms.max(now_ms);
+                keyspace.collector().drop_stable(&generations.keys(), at_ms.get());
                 for (db, name, dropped) in &tombstones {
                     keyspace.collector().drop_again(KeyRef::new(*db, name), dropped, now_ms.get());
                 }
@@ -388,20 +388,20 @@ fn split_record(payload: &[u8]) -> Result<(Replica, BatchHead, EncodedStates<'_>
     Ok((Replica { node: u32::from_le_bytes(*node), epoch: head.epoch }, head, states))
 }
 
-/// Reads expired incarnations, and checks that their databases exist. Also returns the bytes that
+/// Reads expired generations, and checks that their databases exist. Also returns the bytes that
 /// follow them.
-fn incarnations<'a>(
+fn generations<'a>(
     keyspace: &Keyspace,
     payload: &'a [u8],
-) -> Result<(ExpiredIncarnations, &'a [u8]), InputFault> {
-    let read: (ExpiredIncarnations, _) = postcard::take_from_bytes(payload).map_err(|_| INVALID)?;
+) -> Result<(ExpiredGenerations, &'a [u8]), InputFault> {
+    let read: (ExpiredGenerations, _) = postcard::take_from_bytes(payload).map_err(|_| INVALID)?;
     let are_known = read.0.databases().all(|db| keyspace.has_database(db));
     are_known.then_some(read).ok_or(InputFault::Malformed(BEYOND))
 }
 
 /// Reads what garbage collection has dropped.
 fn dropped(keyspace: &Keyspace, payload: &[u8]) -> Result<RecordedChange, InputFault> {
-    let (expired, rest) = incarnations(keyspace, payload)?;
+    let (expired, rest) = generations(keyspace, payload)?;
     let tombstones = read_tombstones(rest)?;
     let are_known = tombstones.iter().all(|(db, ..)| keyspace.has_database(*db));
     are_known

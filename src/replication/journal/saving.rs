@@ -1,7 +1,7 @@
 //! The states of a snapshot, in the form in which [`JournalReplay`](super::replay::JournalReplay)
 //! reads them.
 
-use super::{ExpiredIncarnations, JournalRecord, STABLE};
+use super::{ExpiredGenerations, JournalRecord, STABLE};
 use crate::caller::InputFault;
 use crate::wire::batch::Deltas;
 use headcount_base::{Name, Stamp, Tag, UnixMs};
@@ -38,7 +38,7 @@ pub fn make_room(keyspace: &Keyspace, sizes: &[u8], keys_max: u64) -> Result<(),
 pub struct StateBlock {
     pub count: u32,
     pub bytes: Vec<u8>,
-    /// The record that has to follow the block, if it has causally stable incarnations.
+    /// The record that has to follow the block, if it has causally stable generations.
     pub stable: Option<JournalRecord>,
 }
 
@@ -56,7 +56,7 @@ impl Saving {
         Saving { base, deltas: Deltas::new(base), stable: Vec::new() }
     }
 
-    /// Adds the state of a key. `stable` has the deadline tags of its causally stable incarnations.
+    /// Adds the state of a key. `stable` has the deadline tags of its causally stable generations.
     /// Returns false if the state is too large, so that its [`Saving::parts`] have to be added.
     #[must_use]
     pub fn push(&mut self, db: u16, name: &Name, state: &Key, stable: &[Tag]) -> bool {
@@ -79,10 +79,10 @@ impl Saving {
     /// Closes and returns the current block.
     pub fn take(&mut self) -> StateBlock {
         let deltas = std::mem::replace(&mut self.deltas, Deltas::new(self.base));
-        // Causally stable incarnations have expired, whatever the clock says when this record is
+        // Causally stable generations have expired, whatever the clock says when this record is
         // read.
         let stable =
-            ExpiredIncarnations::of(&std::mem::take(&mut self.stable), UnixMs::NEVER).map(|it| {
+            ExpiredGenerations::of(&std::mem::take(&mut self.stable), UnixMs::NEVER).map(|it| {
                 JournalRecord {
                     kind: STABLE,
                     payload: postcard::to_stdvec(&it).unwrap_or_default(),
@@ -97,7 +97,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn stable_incarnations_leave_the_memory_with_their_block() {
+    fn stable_generations_leave_the_memory_with_their_block() {
         let mut saving = Saving::new(Stamp::NEVER);
         assert!(saving.push(0, &Name::from_slice(b"key"), &Key::default(), &[Tag::NEVER]));
         assert_eq!([(); 2].map(|()| saving.take().stable.is_some()), [true, false]);

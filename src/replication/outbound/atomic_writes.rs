@@ -5,17 +5,17 @@
 //! first batch, perhaps because it is cut off from its writer, would see half of the command.
 //!
 //! Therefore a node announces ahead of each batch which of its keys multi-key commands have changed
-//! (`Marks`). The receivers remember these keys until all members have the batch. They do the
-//! same for the marked keys of an answer (see `recent_merges`). A node that writes to one of the
+//! (`Ties`). The receivers remember these keys until all members have the batch. They do the
+//! same for the tied keys of an answer (see `recent_merges`). A node that writes to one of the
 //! keys meanwhile says that its own batch *needs* the first one. A receiver that lacks it holds the
 //! later batch back, and asks for the states of the other keys unless they arrive soon
 //! (`engine::held_frames`).
 //!
-//! The marks count how often a state has been forwarded, and a node discards it once it can have
+//! The ties count how often a state has been forwarded, and a node discards it once it can have
 //! passed every node that keeps it.
 
 use crate::wire::batch::DbKey;
-use crate::wire::{Marked, VersionVector, vector};
+use crate::wire::{Tied, VersionVector, vector};
 use foldhash::fast::FixedState;
 use headcount_base::Name;
 use headcount_crdt::{Key, Tombstones};
@@ -36,7 +36,7 @@ struct AtomicWrite {
     within: VersionVector,
     /// The batches that the nodes of this group merge before this write.
     follows: VersionVector,
-    deltas: Vec<Marked>,
+    deltas: Vec<Tied>,
     bytes: usize,
 }
 
@@ -73,20 +73,20 @@ impl AtomicWrites {
         &mut self,
         within: VersionVector,
         follows: VersionVector,
-        mut deltas: Vec<Marked>,
+        mut deltas: Vec<Tied>,
         bytes: usize,
         nodes: usize,
     ) {
         // A new state has come from its writer through `hops` distinct nodes. After that many hops,
         // its path has a loop or has reached every node.
-        deltas.retain(|marked| usize::from(marked.hops) + 2 < nodes && marked.hops < u8::MAX);
+        deltas.retain(|tied| usize::from(tied.hops) + 2 < nodes && tied.hops < u8::MAX);
         if deltas.len() < 2 {
             return;
         }
-        for Marked { key, .. } in deltas.iter().filter(|marked| marked.is_new) {
+        for Tied { key, .. } in deltas.iter().filter(|tied| tied.is_new) {
             *self.keys.entry(key.clone()).or_default() += 1;
         }
-        let bytes = deltas.len() * (size_of::<Marked>() + size_of::<DbKey>()) + EXPANSION * bytes;
+        let bytes = deltas.len() * (size_of::<Tied>() + size_of::<DbKey>()) + EXPANSION * bytes;
         self.bytes += bytes;
         self.last += 1;
         self.writes.push_back(AtomicWrite { number: self.last, within, follows, deltas, bytes });
@@ -123,10 +123,10 @@ impl AtomicWrites {
             }
             if is_needed {
                 vector::join(&mut needs.all, &write.within);
-                for marked in write.deltas.iter_mut().filter(|marked| marked.is_new) {
-                    marked.is_new = false;
-                    if release_key(&mut self.keys, &marked.key) {
-                        written.remove(&marked.key);
+                for tied in write.deltas.iter_mut().filter(|tied| tied.is_new) {
+                    tied.is_new = false;
+                    if release_key(&mut self.keys, &tied.key) {
+                        written.remove(&tied.key);
                     }
                 }
             }
@@ -156,7 +156,7 @@ impl AtomicWrites {
         let later = self.after(std::mem::replace(sent, self.last));
         for write in later.filter(|write| !vector::covers(has, &write.within)) {
             vector::join(&mut bound, &write.within);
-            for Marked { key, state, hops, .. } in &write.deltas {
+            for Tied { key, state, hops, .. } in &write.deltas {
                 lacked.entry((key.clone(), hops + 1)).or_default().merge(state, Tombstones::KEEP);
             }
         }
@@ -175,7 +175,7 @@ impl AtomicWrites {
 
     fn release(&mut self, write: &AtomicWrite) {
         self.bytes -= write.bytes;
-        for Marked { key, .. } in write.deltas.iter().filter(|marked| marked.is_new) {
+        for Tied { key, .. } in write.deltas.iter().filter(|tied| tied.is_new) {
             release_key(&mut self.keys, key);
         }
     }
@@ -196,7 +196,7 @@ mod tests {
     /// Each node gets two keys from the one before it, and no member confirms anything.
     #[test]
     fn keys_are_forwarded_until_they_can_have_passed_every_node() {
-        let marked = |(key, hops)| Marked { key, state: Key::default(), hops, is_new: true };
+        let tied = |(key, hops)| Tied { key, state: Key::default(), hops, is_new: true };
         let keys = [b"a", b"b"].map(|name| (0, Name::from_slice(name)));
         for nodes in 3..8 {
             let mut sent: Vec<_> = keys.iter().map(|key| (key.clone(), 0)).collect();
@@ -205,7 +205,7 @@ mod tests {
                 atomic_writes.note(
                     VersionVector::from([(Replica { node: 1, epoch: 1 }, 1)]),
                     VersionVector::new(),
-                    sent.drain(..).map(marked).collect(),
+                    sent.drain(..).map(tied).collect(),
                     0,
                     nodes,
                 );

@@ -47,7 +47,7 @@ struct RetainedBatch {
 #[derive(Debug)]
 pub(super) struct BatchFrames {
     /// Announces which keys of the batch were written atomically (see `atomic_writes`).
-    pub(crate) marks: Option<EncodedFrame>,
+    pub(crate) ties: Option<EncodedFrame>,
     pub(crate) batch: EncodedFrame,
     /// Whether the batch has no states.
     pub(crate) is_empty: bool,
@@ -55,7 +55,7 @@ pub(super) struct BatchFrames {
 
 impl BatchFrames {
     fn bytes(&self) -> usize {
-        self.marks.as_ref().map_or(0, EncodedFrame::len) + self.batch.len()
+        self.ties.as_ref().map_or(0, EncodedFrame::len) + self.batch.len()
     }
 }
 
@@ -107,7 +107,7 @@ pub(crate) struct BatchLog {
     /// The offset of the next batch.
     end_offset: u64,
     /// The last batch with a multi-key command, or with a part of one.
-    last_marked: u64,
+    last_tied: u64,
     bytes: usize,
     /// Number of the last drain that has finished.
     finished: u64,
@@ -183,13 +183,13 @@ impl BatchLog {
     }
 
     /// Records that the next batch has a multi-key command, or a part of one.
-    pub(super) fn note_marked(&mut self) {
-        self.last_marked = self.last + 1;
+    pub(super) fn note_tied(&mut self) {
+        self.last_tied = self.last + 1;
     }
 
     /// Whether a batch from `seq` on has a multi-key command, or a part of one.
-    pub(crate) fn has_marks_from(&self, seq: u64) -> bool {
-        self.last_marked >= seq
+    pub(crate) fn has_ties_from(&self, seq: u64) -> bool {
+        self.last_tied >= seq
     }
 
     /// A stamp that no write in the batches up to `seq` exceeds, if one is known.
@@ -242,10 +242,10 @@ impl BatchLog {
         Some(self.at(seq)?.frames_for(reader).batch.clone())
     }
 
-    /// The frame with the marks of a batch, which has to precede it; `None` if the batch has no
-    /// marks.
-    pub(crate) fn marks(&self, seq: u64, reader: BatchAudience) -> Option<EncodedFrame> {
-        self.at(seq)?.frames_for(reader).marks.clone()
+    /// The frame with the ties of a batch, which has to precede it; `None` if the batch has no
+    /// ties.
+    pub(crate) fn ties(&self, seq: u64, reader: BatchAudience) -> Option<EncodedFrame> {
+        self.at(seq)?.frames_for(reader).ties.clone()
     }
 
     /// Drops the batches up to `all_have`, which all members have, and the oldest ones beyond the

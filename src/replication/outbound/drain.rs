@@ -8,9 +8,9 @@ use super::Outbound;
 use crate::caller::Now;
 use crate::groups::Division;
 use crate::wire::batch::{BatchHead, DbKey, Deltas, parts, report_too_large};
-use crate::wire::{EncodedFrame, Marks, vector};
+use crate::wire::{EncodedFrame, Ties, vector};
 use headcount_base::{MonoMs, Name, Replica, Stamp, is_planted};
-use headcount_crdt::{Delta, Incarnation, Kind};
+use headcount_crdt::{Delta, Generation, Kind};
 use headcount_store::{DrainExtent, DrainTarget, Drained, Keyspace};
 
 /// Size at which a batch is cut, even between keys that one command has written.
@@ -26,21 +26,21 @@ pub(crate) struct BatchContext<'a> {
     pub(crate) now: Now,
 }
 
-/// The states of a batch, with marks on those that multi-key commands have changed.
+/// The states of a batch, with ties on those that multi-key commands have changed.
 #[derive(Debug)]
-pub(super) struct MarkedStates {
+pub(super) struct TiedStates {
     pub(crate) deltas: Deltas,
-    pub(crate) marks: Marks,
+    pub(crate) ties: Ties,
 }
 
 /// A batch that is being written.
 #[derive(Debug)]
 pub(super) struct Draft {
-    pub(crate) states: MarkedStates,
+    pub(crate) states: TiedStates,
     /// The keys that this node's multi-key commands have changed.
     pub(crate) atomic_keys: Vec<DbKey>,
     /// The states that nodes of other groups need; `None` if they get the whole batch.
-    pub(crate) remote: Option<MarkedStates>,
+    pub(crate) remote: Option<TiedStates>,
 }
 
 /// What the last drain into a batch has to say about the whole batch.
@@ -67,9 +67,9 @@ impl BatchContext<'_> {
     }
 }
 
-impl MarkedStates {
-    fn new(deltas: Deltas) -> MarkedStates {
-        MarkedStates { deltas, marks: Marks::default() }
+impl TiedStates {
+    fn new(deltas: Deltas) -> TiedStates {
+        TiedStates { deltas, ties: Ties::default() }
     }
 
     /// Adds a delta. If it was written atomically with others, `hops` says how often it has been
@@ -78,7 +78,7 @@ impl MarkedStates {
         let position = self.deltas.count();
         let fits = self.deltas.try_push(db, name, delta);
         if let Some(hops) = hops.filter(|_| fits) {
-            self.marks.add(position, hops);
+            self.ties.add(position, hops);
         }
         fits
     }
@@ -87,8 +87,8 @@ impl MarkedStates {
 impl Draft {
     /// Creates a draft that also collects the states for other groups, if there is a `division`.
     pub(super) fn divided(deltas: Deltas, division: Option<&Division>, stamp: Stamp) -> Draft {
-        let remote = division.map(|_| MarkedStates::new(Deltas::new(stamp)));
-        Draft { states: MarkedStates::new(deltas), atomic_keys: Vec::new(), remote }
+        let remote = division.map(|_| TiedStates::new(Deltas::new(stamp)));
+        Draft { states: TiedStates::new(deltas), atomic_keys: Vec::new(), remote }
     }
 
     /// Adds the change of a key. A delta that is too large is added in parts, before each of which
@@ -139,10 +139,10 @@ impl Draft {
 }
 
 fn is_of_limit(delta: &Delta<'_>) -> bool {
-    let is_limit = |it: &Incarnation| it.collections().each().any(|(kind, _)| kind == Kind::Limit);
+    let is_limit = |it: &Generation| it.collections().each().any(|(kind, _)| kind == Kind::Limit);
     match delta {
         Delta::Members(_, _, members) => members.kind() == Kind::Limit,
-        Delta::Key(key) => key.incarnations().iter().any(is_limit),
+        Delta::Key(key) => key.generations().iter().any(is_limit),
         _ => false,
     }
 }
@@ -221,9 +221,9 @@ impl Outbound {
         if let Some((division, states)) = division.zip(draft.remote.as_mut())
             && split.iter().any(|(db, name)| division.is_remote(*db, name))
         {
-            vector::join(&mut states.marks.needs, &needs.all);
+            vector::join(&mut states.ties.needs, &needs.all);
         }
-        vector::join(&mut draft.states.marks.needs, &needs.direct);
+        vector::join(&mut draft.states.ties.needs, &needs.direct);
     }
 
     /// Frees the buffers for encoding batches. The engine calls this when nothing was written.

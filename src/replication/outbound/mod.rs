@@ -12,10 +12,10 @@ mod shared_batches;
 
 use super::wire::batch::{BatchBuffers, BatchHead, DbKey, Deltas};
 use super::wire::message::KIND_BATCH;
-use super::wire::{EncodedFrame, Marked, VersionVector};
+use super::wire::{EncodedFrame, Tied, VersionVector};
 use atomic_writes::AtomicWrites;
 use batch_log::BatchFrames;
-use drain::{BatchEnd, Draft, MarkedStates, OpenBatch};
+use drain::{BatchEnd, Draft, OpenBatch, TiedStates};
 use headcount_base::assert_rule;
 
 pub(crate) use batch_log::{BatchAudience, BatchLog, Unconfirmed, WindowLimits};
@@ -92,7 +92,7 @@ impl Outbound {
         &mut self,
         within: VersionVector,
         follows: VersionVector,
-        states: Vec<Marked>,
+        states: Vec<Tied>,
         bytes: usize,
         nodes: usize,
     ) {
@@ -124,19 +124,19 @@ impl Outbound {
     /// Appends a batch and returns its frame.
     fn push(&mut self, draft: Draft, end: BatchEnd) -> EncodedFrame {
         assert_rule!("R2", self.open.is_none(), "a batch overtakes the open one");
-        let Draft { states: MarkedStates { deltas, marks }, atomic_keys, remote } = draft;
+        let Draft { states: TiedStates { deltas, ties }, atomic_keys, remote } = draft;
         self.atomic_keys.extend(atomic_keys);
         let head = self.next_head(&deltas, end);
         let frame = self.buffers.encode(KIND_BATCH, deltas, &head);
-        if marks.shows_commands() {
-            self.batch_log.note_marked();
+        if ties.shows_commands() {
+            self.batch_log.note_tied();
         }
-        let (marks, is_empty) = (marks.into_frame(head.seq), head.deltas == 0);
-        let frames = BatchFrames { marks, batch: frame.clone(), is_empty };
-        let remote = remote.map(|MarkedStates { deltas, marks }| {
+        let (ties, is_empty) = (ties.into_frame(head.seq), head.deltas == 0);
+        let frames = BatchFrames { ties, batch: frame.clone(), is_empty };
+        let remote = remote.map(|TiedStates { deltas, ties }| {
             let head = BatchHead { deltas: deltas.count(), ..head };
             let batch = EncodedFrame::new(KIND_BATCH, deltas.finish(&head));
-            BatchFrames { marks: marks.into_frame(head.seq), batch, is_empty: head.deltas == 0 }
+            BatchFrames { ties: ties.into_frame(head.seq), batch, is_empty: head.deltas == 0 }
         });
         self.batch_log.push(end.drained_ms, &head, (frames, remote));
         self.appended += 1;

@@ -6,7 +6,7 @@ use super::backlog::Backlog;
 use crate::caller::{ConnectionId, Now};
 use crate::outbound::{BatchAudience, BatchLog};
 use crate::wire::message::{Ack, ControlMessage, EmptyBatches};
-use crate::wire::{EncodedFrame, Histories, Marks, Packet, PeerRefusal, ReportFrames};
+use crate::wire::{EncodedFrame, Histories, Packet, PeerRefusal, ReportFrames, Ties};
 use headcount_base::{MonoMs, NodeId, Replica, is_planted};
 use std::collections::VecDeque;
 
@@ -39,8 +39,8 @@ pub(crate) struct OutgoingConnection {
     pub(super) bundle_ms: u64,
     /// When the last bundle was released.
     bundled_ms: MonoMs,
-    /// Whether the marks of the next batch were sent.
-    is_marked: bool,
+    /// Whether the ties of the next batch were sent.
+    is_tied: bool,
     /// Number of the last batch that was sent, 0 for none.
     sent: u64,
     queue: VecDeque<QueuedFrame>,
@@ -74,8 +74,8 @@ pub(crate) struct IncomingConnection {
     pieces: u32,
     /// When another process first tried to connect as the same node.
     duplicate_ms: Option<MonoMs>,
-    /// The marks that have arrived for the next batch or answer.
-    marks: Option<Marks>,
+    /// The ties that have arrived for the next batch or answer.
+    ties: Option<Ties>,
     pub(super) held: HeldFrames,
     /// Whether a version report has arrived.
     pub(super) has_reported: bool,
@@ -116,7 +116,7 @@ impl IncomingConnection {
             is_used: false,
             pieces: 0,
             duplicate_ms: None,
-            marks: None,
+            ties: None,
             held: HeldFrames::default(),
             has_reported: false,
             histories: Box::default(),
@@ -149,13 +149,13 @@ impl IncomingConnection {
         (self.is_used, self.pieces) = (self.is_used || is_for_engine, 0);
     }
 
-    pub(crate) fn marked(&mut self, marks: Marks) {
-        self.marks = Some(marks);
+    pub(crate) fn tied(&mut self, ties: Ties) {
+        self.ties = Some(ties);
     }
 
-    /// Takes the marks of batch `seq`, if there are any.
-    pub(crate) fn take_marks(&mut self, seq: u64) -> Option<Marks> {
-        self.marks.take_if(|marks| marks.are_of(seq))
+    /// Takes the ties of batch `seq`, if there are any.
+    pub(crate) fn take_ties(&mut self, seq: u64) -> Option<Ties> {
+        self.ties.take_if(|ties| ties.are_of(seq))
     }
 
     /// Records that bytes have arrived. Returns true if they continue a frame that is still
@@ -189,7 +189,7 @@ impl OutgoingConnection {
             flushed_seq: 0,
             bundle_ms: 0,
             bundled_ms: MonoMs::ZERO,
-            is_marked: false,
+            is_tied: false,
             sent: 0,
             queue: VecDeque::new(),
             ack_due_ms: MonoMs::ZERO,
@@ -314,11 +314,11 @@ impl OutgoingConnection {
             self.note_sent(last_empty);
             return Some(EmptyBatches { epoch, first, last: last_empty }.to_frame());
         }
-        if !self.is_marked
-            && let Some(marks) = batch_log.marks(first, reader)
+        if !self.is_tied
+            && let Some(ties) = batch_log.ties(first, reader)
         {
-            self.is_marked = true;
-            return Some(marks);
+            self.is_tied = true;
+            return Some(ties);
         }
         let frame = batch_log.frame(first, reader)?;
         self.note_sent(first);
@@ -334,7 +334,7 @@ impl OutgoingConnection {
     /// Leaves out the batches before `seq`. The peer notices the gap, and closes it by a round.
     pub(crate) fn skip_to(&mut self, seq: u64) {
         if seq > self.next_seq {
-            (self.next_seq, self.is_marked) = (seq, false);
+            (self.next_seq, self.is_tied) = (seq, false);
         }
     }
 
@@ -344,7 +344,7 @@ impl OutgoingConnection {
     }
 
     fn note_sent(&mut self, seq: u64) {
-        (self.sent, self.next_seq, self.is_marked) = (seq, seq + 1, false);
+        (self.sent, self.next_seq, self.is_tied) = (seq, seq + 1, false);
     }
 
     /// The last batch that is neither held back for being empty, nor waits for a bundle.

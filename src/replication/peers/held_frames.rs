@@ -22,7 +22,7 @@ impl HeldFrame {
     /// Whether the frame has states, or belongs to the states that follow it.
     pub(crate) fn is_merged(&self) -> bool {
         match (self.kind == KIND_CONTROL).then(|| ControlMessage::read(&self.payload)).flatten() {
-            Some(ControlMessage::Gossip(bytes)) => matches!(Packet::read(&bytes), Packet::Marks(_)),
+            Some(ControlMessage::Gossip(bytes)) => matches!(Packet::read(&bytes), Packet::Ties(_)),
             Some(ControlMessage::Answer(answer)) => matches!(answer.what, SyncReply::Large(_)),
             other => other.is_none(),
         }

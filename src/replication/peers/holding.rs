@@ -1,7 +1,7 @@
 //! Holds states back that may show a part of a third node's multi-key command, until this node has
 //! the whole command (see `outbound::atomic_writes`).
 //!
-//! The marks of such states name the batches that they *need*. These usually arrive from their
+//! The ties of such states name the batches that they *need*. These usually arrive from their
 //! writer within a moment. Otherwise this node asks the sender for the commands, and merges the
 //! answer together with all that it has held. Whatever has to follow a held frame is held, too, so
 //! R2 is not affected.
@@ -9,7 +9,7 @@
 use super::{HeldFrame, HeldFrames, PeerTable};
 use crate::caller::{ConnectionId, Now};
 use crate::wire::message::{ControlMessage, SyncQuestion, SyncRequest};
-use crate::wire::{Marks, VersionVector};
+use crate::wire::{Ties, VersionVector};
 use headcount_base::{NodeId, Replica};
 use std::collections::BTreeSet;
 
@@ -43,17 +43,17 @@ impl PeerTable {
         self.get_mut(&node)?.held_mut()
     }
 
-    /// Records the marks of a peer's next frame. That frame and all after it are held, unless this
+    /// Records the ties of a peer's next frame. That frame and all after it are held, unless this
     /// node has the commands that they need.
-    pub(crate) fn note_marks(&mut self, node: NodeId, marks: Marks, known: &impl KnownCommands) {
-        if known.lacked(&marks.needs).next().is_some()
+    pub(crate) fn note_ties(&mut self, node: NodeId, ties: Ties, known: &impl KnownCommands) {
+        if known.lacked(&ties.needs).next().is_some()
             && let Some(held) = self.held_mut(node)
         {
-            held.needs.clone_from(&marks.needs);
+            held.needs.clone_from(&ties.needs);
             self.holding.insert(node);
             self.wants_tick = true;
         }
-        self.with(node, |peer| peer.marked(marks));
+        self.with(node, |peer| peer.tied(ties));
     }
 
     /// Whether any frame is held, or any question waits for fingerprints.

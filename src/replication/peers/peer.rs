@@ -16,8 +16,8 @@ use crate::anti_entropy::{AnswerContext, PeerSync, PreparedAnswer};
 use crate::caller::{ConnectionId, Now};
 use crate::wire::message::{Ack, SyncRequest, SyncResponse, VersionReport};
 use crate::wire::{
-    BootId, Candidacy, ClientAddress, DepartureReport, Greeting, HealthReport, Marks, Notice,
-    PeerRefusal, Place, ProtocolVersion, Service, VersionVector, ViewEntry, vector,
+    BootId, Candidacy, ClientAddress, DepartureReport, Greeting, HealthReport, Notice, PeerRefusal,
+    Place, ProtocolVersion, Service, Ties, VersionVector, ViewEntry, vector,
 };
 use detour::Detour;
 use headcount_base::{MonoMs, NodeId, Replica};
@@ -390,14 +390,14 @@ impl PeerState {
         }
     }
 
-    /// Keeps the marks of a batch or an answer that is about to arrive.
-    pub(crate) fn marked(&mut self, marks: Marks) {
-        self.incoming.iter_mut().for_each(|incoming| incoming.marked(marks.clone()));
+    /// Keeps the ties of a batch or an answer that is about to arrive.
+    pub(crate) fn tied(&mut self, ties: Ties) {
+        self.incoming.iter_mut().for_each(|incoming| incoming.tied(ties.clone()));
     }
 
-    /// Takes the marks of batch `seq`, if there are any.
-    pub(crate) fn take_marks(&mut self, seq: u64) -> Option<Marks> {
-        self.incoming.as_mut()?.take_marks(seq)
+    /// Takes the ties of batch `seq`, if there are any.
+    pub(crate) fn take_ties(&mut self, seq: u64) -> Option<Ties> {
+        self.incoming.as_mut()?.take_ties(seq)
     }
 
     pub(super) fn noticed(&mut self, notice: Notice) {

@@ -1,7 +1,7 @@
 //! Decides whether the node serves clients.
 //!
 //! A node that starts first catches up with its peers. Otherwise it would show counts that lack
-//! writes, and count in key incarnations that have expired on other nodes. It waits for as long as
+//! writes, and count in key generations that have expired on other nodes. It waits for as long as
 //! it makes progress. One that can reach no peer serves what it has.
 //!
 //! A *new* node has started without data, and has not joined its cluster yet. While peers refuse

@@ -3,7 +3,7 @@
 use super::CounterReport;
 use headcount_base::decimal::Decimal;
 use headcount_base::{NodeId, UnixMs};
-use headcount_crdt::{Counter, Field, Incarnation, Key, Kind, StringParts, Tombstones, Visible};
+use headcount_crdt::{Counter, Field, Generation, Key, Kind, StringParts, Tombstones, Visible};
 use std::collections::BTreeMap;
 
 impl CounterReport {
@@ -11,11 +11,9 @@ impl CounterReport {
     /// `None` if the key is not a string, or does not exist, at `now_ms` (Unix milliseconds).
     pub fn of(key: &Key, now_ms: UnixMs) -> Option<CounterReport> {
         let value = key.string(now_ms.get())?;
-        let present = key
-            .incarnations()
-            .iter()
-            .filter(|key_incarnation| !key_incarnation.is_past(now_ms.get()));
-        let counters: Vec<&Counter> = present.map(Incarnation::counter).collect();
+        let present =
+            key.generations().iter().filter(|generation| !generation.is_past(now_ms.get()));
+        let counters: Vec<&Counter> = present.map(Generation::counter).collect();
         Some(CounterReport::made_of(value, &counters))
     }
 

@@ -6,16 +6,16 @@
 //! confirms on its own connection, after everything that it had sent before, so nothing in flight
 //! can still bring back what was deleted.
 //!
-//! Expired incarnations of keys take two more steps. A node that has dropped one may create it
+//! Expired generations of keys take two more steps. A node that has dropped one may create it
 //! again under the same id, and on a node that still had it, the old deadline would hide the new
 //! data. So a node waits until every member has reported that the deadline is past by its
-//! clock, and can no longer be renewed there. Then it marks the incarnation as *causally stable*:
-//! from then on, an incarnation with that id and another deadline is known to be new. The
-//! incarnation is dropped when it is causally stable on all members.
+//! clock, and can no longer be renewed there. Then it marks the generation as *causally stable*:
+//! from then on, a generation with that id and another deadline is known to be new. The
+//! generation is dropped when it is causally stable on all members.
 
 use super::closing::{Closing, ListedGcCycle};
 use super::collected::GcRecord;
-use super::gc_cycle::{ClosedGcCycle, GarbageMarks, GcPhase, Pass, SharedTombstones};
+use super::gc_cycle::{ClosedGcCycle, GarbageFacts, GcPhase, Pass, SharedTombstones};
 use crate::caller::Now;
 use crate::wire::VersionVector;
 use crate::wire::message::VersionReport;
@@ -49,7 +49,7 @@ pub(crate) trait Confirmations {
     /// Whether all members have confirmed `may` under this node's membership view, in version
     /// reports that arrived at `since_ms` (monotonic) or later.
     fn confirmed(&self, may: &VersionVector, since_ms: MonoMs) -> bool;
-    /// Whether the incarnations that `may` covers, and that had expired by the wall clock time
+    /// Whether the generations that `may` covers, and that had expired by the wall clock time
     /// `swept_ms`, are causally stable on all other members.
     fn stable(&self, may: &VersionVector, swept_ms: UnixMs) -> bool;
     /// The Unix time before which this node has all that the other members have written, each by
@@ -80,7 +80,7 @@ pub(crate) struct Collector {
     gc_cycles: VecDeque<ClosedGcCycle>,
     /// What was collected, for DUMP and RESTORE.
     record: Arc<GcRecord>,
-    /// Every incarnation that this vector covers, and that had expired by the wall clock time
+    /// Every generation that this vector covers, and that had expired by the wall clock time
     /// `swept_ms`, is causally stable here. Both are announced to peers.
     stable: VersionVector,
     swept_ms: UnixMs,
@@ -95,8 +95,8 @@ pub(crate) struct Collector {
     old: Option<Arc<OldNames>>,
     /// Whether the next GC cycle lists all garbage again, because a fence has ended.
     is_relisting: bool,
-    /// The marks of the garbage that no closed GC cycle lists.
-    unlisted: GarbageMarks,
+    /// What is known of the garbage that no closed GC cycle lists.
+    unlisted: GarbageFacts,
     /// Whether the last step has left confirmed garbage.
     is_collecting: bool,
     /// The number of steps since the collector last had nothing left to do.
@@ -158,7 +158,7 @@ impl Collector {
 
     /// Since when the oldest garbage has waited (monotonic ms).
     pub(crate) fn since_ms(&self) -> Option<MonoMs> {
-        self.unlisted.since_ms.or_else(|| self.gc_cycles.front()?.marks.since_ms)
+        self.unlisted.since_ms.or_else(|| self.gc_cycles.front()?.facts.since_ms)
     }
 
     /// When the oldest unconfirmed GC cycle was closed (monotonic ms), and its upper bound.
@@ -173,7 +173,7 @@ impl Collector {
         // A deletion in a batch log that has ended must count as collected, too (R8).
         self.gc_cycles.iter_mut().for_each(|closed| join(&mut closed.may, may));
         self.unlisted.since_ms.get_or_insert(now.mono_ms);
-        self.gc_cycles.iter().for_each(|closed| self.unlisted.join(closed.marks));
+        self.gc_cycles.iter().for_each(|closed| self.unlisted.join(closed.facts));
         self.old = Some(old);
         self.withdraw_stable();
     }
@@ -188,13 +188,13 @@ impl Collector {
 
     /// Begins to watch the GC cycles that wait now.
     pub(crate) fn watch_garbage(&mut self) {
-        self.gc_cycles.iter_mut().for_each(|closed| closed.marks.is_watched = true);
+        self.gc_cycles.iter_mut().for_each(|closed| closed.facts.is_watched = true);
         self.unlisted.is_watched |= self.is_closing();
     }
 
     /// Whether a GC cycle that waited at [`Collector::watch_garbage`] is not fully collected yet.
     pub(crate) fn has_watched_garbage(&self) -> bool {
-        self.unlisted.is_watched || self.gc_cycles.iter().any(|closed| closed.marks.is_watched)
+        self.unlisted.is_watched || self.gc_cycles.iter().any(|closed| closed.facts.is_watched)
     }
 
     /// Suspends or resumes the dropping of tombstones.
@@ -237,15 +237,15 @@ impl Collector {
 
     /// Adds a closed GC cycle. The upper bound `may` covers all of its tombstones. Unless it lists
     /// all that has expired, it is not announced as causally stable, because a peer could drop an
-    /// expired incarnation that is still in use here.
+    /// expired generation that is still in use here.
     pub(crate) fn close(
         &mut self,
         keyspace: &Keyspace,
         listed: ListedGcCycle,
         (holds, may): (&VersionVector, &VersionVector),
     ) {
-        let marks = self.old.is_none().then(|| std::mem::take(&mut self.unlisted));
-        let mut closed = ClosedGcCycle::new(listed, (holds, may), marks.unwrap_or_default());
+        let facts = self.old.is_none().then(|| std::mem::take(&mut self.unlisted));
+        let mut closed = ClosedGcCycle::new(listed, (holds, may), facts.unwrap_or_default());
         closed.has_held = std::mem::take(&mut self.is_relisting);
         if keyspace.take_deleted_in(closed.gc_cycle) {
             self.record.note(closed.gc_cycle, may);
@@ -280,7 +280,7 @@ impl Collector {
 
     /// Takes the steps that the members' confirmations allow, for about `budget` keys and members,
     /// and returns them in order. Nothing is collected while a backup is being merged. An expired
-    /// incarnation is kept until `is_durably_stable` says that a crash cannot undo its causal
+    /// generation is kept until `is_durably_stable` says that a crash cannot undo its causal
     /// stability here. That function takes the arguments of [`Confirmations::stable`].
     #[must_use]
     pub(crate) fn advance(
@@ -308,7 +308,7 @@ impl Collector {
                 && !self.holds_drops
                 && is_durably_stable(&members.needed(&closed.may), closed.closed.wall_ms)
             {
-                closed.drop_incarnations(&mut pass);
+                closed.drop_generations(&mut pass);
             }
         }
         let Pass { budget, steps, .. } = pass;
@@ -334,12 +334,12 @@ impl Collector {
     }
 
     /// Withdraws the announcement of causal stability, because this node has fetched keys whose
-    /// expired incarnations it has not marked.
+    /// expired generations it has not marked.
     pub(crate) fn withdraw_stable(&mut self) {
         (self.stable, self.swept_ms) = (VersionVector::new(), UnixMs::ZERO);
     }
 
-    /// Returns what to announce to peers: every incarnation that the vector covers and that had
+    /// Returns what to announce to peers: every generation that the vector covers and that had
     /// expired by the wall clock time is causally stable here.
     pub(crate) fn stable(&self) -> (&VersionVector, UnixMs) {
         (&self.stable, self.swept_ms)
@@ -401,7 +401,7 @@ mod tests {
     }
 
     #[test]
-    fn announcements_go_on_while_a_stable_incarnation_waits() {
+    fn announcements_go_on_while_a_stable_generation_waits() {
         let me = Replica { node: 1, epoch: 1 };
         let keyspace = Keyspace::new(1, me, ChangeHistory::Replicated, 0);
         let mut collector = Collector::default();
@@ -462,7 +462,7 @@ mod tests {
         assert_eq!(collector.unconfirmed_by(&none).map(|keys| keys.len()).sum::<usize>(), keys);
     }
 
-    /// A node that is still fetching may get an expired incarnation that it has not marked as
+    /// A node that is still fetching may get an expired generation that it has not marked as
     /// causally stable.
     #[test]
     fn only_what_is_held_is_announced_as_stable() {

@@ -24,23 +24,23 @@ pub(crate) type SharedTombstones = Arc<[ListedKey]>;
 pub(super) enum GcPhase {
     /// The keys wait until all members have confirmed the deletions.
     Noted,
-    /// The tombstones are dropped, and only keys with expired incarnations are left.
+    /// The tombstones are dropped, and only keys with expired generations are left.
     Confirmed,
-    /// The expired incarnations are causally stable here, and wait until they are on all members.
+    /// The expired generations are causally stable here, and wait until they are on all members.
     Stable,
 }
 
 /// What is known of some garbage, in whichever GC cycle it is listed.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct GarbageMarks {
+pub(super) struct GarbageFacts {
     /// When the oldest of it was first listed.
     pub(super) since_ms: Option<MonoMs>,
     /// Whether an anti-entropy round waits until it is collected.
     pub(super) is_watched: bool,
 }
 
-impl GarbageMarks {
-    pub(super) fn join(&mut self, other: GarbageMarks) {
+impl GarbageFacts {
+    pub(super) fn join(&mut self, other: GarbageFacts) {
         self.since_ms = self.since_ms.into_iter().chain(other.since_ms).min();
         self.is_watched |= other.is_watched;
     }
@@ -51,7 +51,7 @@ impl GarbageMarks {
 pub(super) struct ClosedGcCycle {
     pub(super) gc_cycle: GcCycle,
     pub(super) may: VersionVector,
-    /// What this node held when the cycle was closed. It cannot declare incarnations of later
+    /// What this node held when the cycle was closed. It cannot declare generations of later
     /// batches causally stable.
     pub(super) holds: VersionVector,
     pub(super) closed: Now,
@@ -60,7 +60,7 @@ pub(super) struct ClosedGcCycle {
     pub(super) is_swept: bool,
     /// Whether it lists the garbage that an earlier fence has held.
     pub(super) has_held: bool,
-    pub(super) marks: GarbageMarks,
+    pub(super) facts: GarbageFacts,
     pub(super) phase: GcPhase,
     /// The keys that have yet to take the step to the next phase.
     waiting: VecDeque<SharedTombstones>,
@@ -68,7 +68,7 @@ pub(super) struct ClosedGcCycle {
     position: (usize, Option<Due>),
     /// The keys that wait for the next phase.
     stepped: VecDeque<SharedTombstones>,
-    /// The lock numbers of the shards that list causally stable incarnations for this GC cycle.
+    /// The lock numbers of the shards that list causally stable generations for this GC cycle.
     stable_in: BTreeSet<u32>,
 }
 
@@ -87,7 +87,7 @@ impl ClosedGcCycle {
     pub(super) fn new(
         listed: ListedGcCycle,
         (holds, may): (&VersionVector, &VersionVector),
-        marks: GarbageMarks,
+        facts: GarbageFacts,
     ) -> ClosedGcCycle {
         ClosedGcCycle {
             gc_cycle: listed.ended.gc_cycle,
@@ -96,7 +96,7 @@ impl ClosedGcCycle {
             closed: listed.at,
             is_swept: listed.is_swept,
             has_held: false,
-            marks: GarbageMarks { since_ms: marks.since_ms.or(Some(listed.at.mono_ms)), ..marks },
+            facts: GarbageFacts { since_ms: facts.since_ms.or(Some(listed.at.mono_ms)), ..facts },
             phase: GcPhase::Noted,
             waiting: listed.keys.into(),
             position: (0, None),
@@ -120,7 +120,7 @@ impl ClosedGcCycle {
     /// Takes over the keys of an earlier GC cycle. Both wait for their confirmation.
     pub(super) fn absorb(&mut self, older: &ClosedGcCycle) {
         join(&mut self.may, &older.may);
-        self.marks.join(older.marks);
+        self.facts.join(older.facts);
         self.has_held |= older.has_held;
         let mut keys: Vec<_> =
             older.chunks().chain(self.chunks()).flat_map(|it| it.iter().copied()).collect();
@@ -199,7 +199,7 @@ impl ClosedGcCycle {
         }
     }
 
-    pub(super) fn drop_incarnations(&mut self, pass: &mut Pass<'_, impl Confirmations>) {
+    pub(super) fn drop_generations(&mut self, pass: &mut Pass<'_, impl Confirmations>) {
         let (may, closed_ms) = (pass.members.needed(&self.may), self.closed.wall_ms);
         if pass.members.stable(&may, closed_ms) {
             let is_stable_in =
@@ -208,7 +208,7 @@ impl ClosedGcCycle {
                 "R5",
                 self.phase == GcPhase::Stable
                     && pass.members.reports().all(|it| it.is_some_and(is_stable_in)),
-                "expired incarnations are dropped before every member has marked them"
+                "expired generations are dropped before every member has marked them"
             );
             let keys = self.take_expired(pass);
             pass.keyspace.collector().drop_stable(&keys, pass.now.wall_ms.get());
@@ -216,7 +216,7 @@ impl ClosedGcCycle {
         }
     }
 
-    /// Returns the expired incarnations of as many waiting keys as the budget allows.
+    /// Returns the expired generations of as many waiting keys as the budget allows.
     fn take_expired<C>(&mut self, pass: &mut Pass<'_, C>) -> Vec<ExpiredKey> {
         let mut keys = Vec::new();
         while pass.budget > 0

@@ -110,10 +110,10 @@ pub struct VersionReport {
     pub(crate) may: VersionVector,
     /// Only 0.5.0 uses this vector and `parted`.
     pub(crate) ends: VersionVector,
-    /// Every incarnation within this vector that had expired by `swept_ms` is causally stable on
+    /// Every generation within this vector that had expired by `swept_ms` is causally stable on
     /// the sender (see `collector`).
     pub(crate) stable: VersionVector,
-    /// The sender's wall clock at its last search for expired incarnations whose results are all
+    /// The sender's wall clock at its last search for expired generations whose results are all
     /// causally stable.
     pub(crate) swept_ms: UnixMs,
     /// Upper bound of the state that the sender has collected (see `collected`).
@@ -151,7 +151,7 @@ pub struct VersionReport {
 }
 
 impl VersionReport {
-    /// The id of the sender's fence. While it has one, `stable` covers only young incarnations.
+    /// The id of the sender's fence. While it has one, `stable` covers only young generations.
     pub(crate) fn fence(&self) -> Option<u64> {
         self.side.as_ref()?.fence
     }

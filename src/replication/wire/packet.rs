@@ -2,8 +2,8 @@
 //!
 //! A node closes the connection if it receives an unknown kind of frame or control message, but its
 //! failure detector drops what it cannot read. So packets travel as [`ControlMessage::Gossip`], as
-//! those of the failure detector do, and begin with a *mark* of five bytes. The detector's own
-//! packets begin with a node id, which is a 32-bit varint. No mark is one: its first four bytes
+//! those of the failure detector do, and begin with a *prefix* of five bytes. The detector's own
+//! packets begin with a node id, which is a 32-bit varint. No prefix is one: its first four bytes
 //! are at least 0x80, and its fifth is at least 0x10.
 //!
 //! A reader ignores what follows the fields that it knows, so new fields belong at the end.
@@ -16,23 +16,23 @@ use super::frame::{EncodedFrame, PeerFrame};
 use super::message::{ControlMessage, KIND_CONTROL};
 use super::packet_body::{Fields, PacketBody};
 use super::{
-    HealthReport, Marks, NamesMessage, Notice, QuorumMessage, RecorderMessage, SingleServerPacket,
-    SyncedMessage,
+    HealthReport, NamesMessage, Notice, QuorumMessage, RecorderMessage, SingleServerPacket,
+    SyncedMessage, Ties,
 };
 use crate::slot_map::SlotMap;
 
 /// The first byte of an encoded [`ControlMessage::Gossip`].
 const GOSSIP: u8 = 3;
 
-/// Defines [`Packet`] and its encoding from rows with a name, a [`PacketBody`] and a mark.
+/// Defines [`Packet`] and its encoding from rows with a name, a [`PacketBody`] and a prefix.
 macro_rules! packets {
-    ($p:lifetime; $($(#[$doc:meta])* $name:ident($body:ty) = $mark:expr,)*) => {
+    ($p:lifetime; $($(#[$doc:meta])* $name:ident($body:ty) = $prefix:expr,)*) => {
         /// The content of a [`ControlMessage::Gossip`].
         #[derive(Clone, Debug, PartialEq, Eq)]
         pub enum Packet<$p> {
             $($(#[$doc])* $name($body),)*
-            /// A packet of the failure detector (SWIM), which has no mark. Packets with an unknown
-            /// mark or a damaged body count as such, and the detector drops them.
+            /// A packet of the failure detector (SWIM), which has no prefix. Packets with an
+            /// unknown prefix or a damaged body count as such, and the detector drops them.
             Detector(&$p [u8]),
         }
 
@@ -41,7 +41,7 @@ macro_rules! packets {
             $($name,)*
         }
 
-        const MARKS: &[(PacketKind, [u8; 5])] = &[$((PacketKind::$name, $mark),)*];
+        const PREFIXES: &[(PacketKind, [u8; 5])] = &[$((PacketKind::$name, $prefix),)*];
 
         impl<$p> Packet<$p> {
             fn read_body((kind, body): (PacketKind, Fields<$p>)) -> Option<Packet<$p>> {
@@ -52,7 +52,7 @@ macro_rules! packets {
 
             fn to_bytes(&self) -> Vec<u8> {
                 match self {
-                    $(Packet::$name(body) => body.append_to(Vec::from($mark)),)*
+                    $(Packet::$name(body) => body.append_to(Vec::from($prefix)),)*
                     Packet::Detector(bytes) => bytes.to_vec(),
                 }
             }
@@ -64,7 +64,7 @@ packets! { 'p;
     /// Whether and where the sender serves clients, and its protocol version.
     Notice(Notice) = [0xff; 5],
     /// Which keys of the next batch or answer were written atomically.
-    Marks(Marks) = [0xfe; 5],
+    Ties(Ties) = [0xfe; 5],
     /// The groups of the nodes and key slots, as the sender knows them.
     SlotMap(SlotMap) = [0xfd; 5],
     /// Asks the receiver to acknowledge the sender's batches at once, because somebody waits.
@@ -94,15 +94,15 @@ packets! { 'p;
 impl<'p> Packet<'p> {
     /// Decodes the content of a [`ControlMessage::Gossip`].
     pub fn read(bytes: &'p [u8]) -> Packet<'p> {
-        split_mark(bytes).and_then(Packet::read_body).unwrap_or(Packet::Detector(bytes))
+        split_prefix(bytes).and_then(Packet::read_body).unwrap_or(Packet::Detector(bytes))
     }
 
-    /// Decodes a frame if it has a [`Packet::SingleServer`]. Of other packets, only the mark is
+    /// Decodes a frame if it has a [`Packet::SingleServer`]. Of other packets, only the prefix is
     /// read.
     pub fn single_server_in(frame: &'p PeerFrame) -> Option<SingleServerPacket<'p>> {
         let gossip =
             frame.payload.strip_prefix(&[GOSSIP]).filter(|_| frame.kind == KIND_CONTROL)?;
-        match split_mark(postcard::from_bytes(gossip).ok()?)? {
+        match split_prefix(postcard::from_bytes(gossip).ok()?)? {
             (PacketKind::SingleServer, body) => SingleServerPacket::read_from(body),
             _ => None,
         }
@@ -117,7 +117,7 @@ impl<'p> Packet<'p> {
     pub(crate) fn follows_batches(&self) -> bool {
         matches!(
             self,
-            Packet::Marks(_)
+            Packet::Ties(_)
                 | Packet::AckRequest(())
                 | Packet::DiskRequest(())
                 | Packet::Recorder(_)
@@ -129,7 +129,7 @@ impl<'p> Packet<'p> {
     /// Whether the packet concerns keys, and so has to wait for a running script.
     pub(crate) fn needs_keys(&self) -> bool {
         match self {
-            Packet::SlotMap(_) | Packet::Recorder(_) | Packet::Marks(_) | Packet::Quorum(_) => true,
+            Packet::SlotMap(_) | Packet::Recorder(_) | Packet::Ties(_) | Packet::Quorum(_) => true,
             Packet::Appointment(())
             | Packet::Unheard(())
             | Packet::DiskRequest(())
@@ -145,7 +145,7 @@ impl<'p> Packet<'p> {
     }
 }
 
-fn split_mark(bytes: &[u8]) -> Option<(PacketKind, Fields<'_>)> {
+fn split_prefix(bytes: &[u8]) -> Option<(PacketKind, Fields<'_>)> {
     let (first, body) = bytes.split_first_chunk::<5>()?;
-    MARKS.iter().find(|(_, mark)| mark == first).map(|(kind, _)| (*kind, Fields(body)))
+    PREFIXES.iter().find(|(_, prefix)| prefix == first).map(|(kind, _)| (*kind, Fields(body)))
 }

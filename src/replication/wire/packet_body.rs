@@ -1,4 +1,4 @@
-//! The encoding of what follows the mark of a packet.
+//! The encoding of what follows the prefix of a packet.
 
 use crate::slot_map::SlotMap;
 use serde::{Deserialize, Serialize};

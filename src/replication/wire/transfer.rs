@@ -21,21 +21,21 @@ pub enum Subject {
 pub struct LargeCollection {
     db: u16,
     pub name: Vec<u8>,
-    incarnation: (Stamp, Replica),
+    generation: (Stamp, Replica),
     kind: Kind,
 }
 
 impl From<CollectionId> for LargeCollection {
-    fn from(CollectionId { db, name, incarnation: id, kind }: CollectionId) -> LargeCollection {
-        LargeCollection { db, name: name.to_vec(), incarnation: (id.stamp, id.replica), kind }
+    fn from(CollectionId { db, name, generation: id, kind }: CollectionId) -> LargeCollection {
+        LargeCollection { db, name: name.to_vec(), generation: (id.stamp, id.replica), kind }
     }
 }
 
 impl From<&LargeCollection> for CollectionId {
     fn from(large: &LargeCollection) -> CollectionId {
-        let LargeCollection { db, ref name, incarnation: (stamp, replica), kind } = *large;
-        let incarnation = Tag::new(stamp, replica);
-        CollectionId { db, name: Name::from_slice(name), incarnation, kind }
+        let LargeCollection { db, ref name, generation: (stamp, replica), kind } = *large;
+        let generation = Tag::new(stamp, replica);
+        CollectionId { db, name: Name::from_slice(name), generation, kind }
     }
 }
 

@@ -64,8 +64,8 @@ impl<'k> ScopeClaims<'_, 'k> {
                 value.len() <= COUNT_BYTES_MAX && parse_f64(&value).is_some_and(|it| it != 0.0);
             is_count.then(|| entry.to_key(self.keys.keyspace.me()))
         });
-        let incarnations = state.iter().flat_map(|state| state.incarnations());
-        let present = incarnations.filter(|it| !it.is_past(self.keys.now_ms));
+        let generations = state.iter().flat_map(|state| state.generations());
+        let present = generations.filter(|it| !it.is_past(self.keys.now_ms));
         for (tag, reset) in present.flat_map(|it| it.counter().live_parts()).take(RING_CLAIMS) {
             claimant.claim(ClaimKind::Count, tag, &[reset.map(u128::to_le_bytes).as_flattened()]);
         }
@@ -113,7 +113,7 @@ impl Claimant<'_> {
 
     /// Claims the members of a set that is popped as a whole.
     pub fn claim_members(&self, set: &MembersView<'_, ()>) {
-        // The members of joined incarnations do not have their own tags.
+        // The members of joined generations do not have their own tags.
         if self.claims.is_none() || matches!(set, MembersView::Joined(_)) {
             return;
         }

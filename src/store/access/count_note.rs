@@ -315,8 +315,7 @@ impl ScopeTokens<'_, '_> {
 impl Entry {
     /// The number of cells in the string, field or score to which an amount was added.
     fn cell_count(&self, amount: &Increment, me: Replica, now_ms: u64) -> usize {
-        let in_key =
-            |key: &Key| key.incarnations().iter().map(|it| it.counter().cell_count()).sum();
+        let in_key = |key: &Key| key.generations().iter().map(|it| it.counter().cell_count()).sum();
         match (amount, self.key()) {
             (Increment::Field(name, _) | Increment::FieldFraction(name, _), _) => {
                 self.values::<Field>(name, now_ms).iter().map(Field::cell_count).sum()
@@ -331,7 +330,7 @@ impl Entry {
         }
     }
 
-    /// The values of a member in all incarnations that have it, the newest last.
+    /// The values of a member in all generations that have it, the newest last.
     pub(crate) fn values<V: StoredType>(&self, name: &[u8], now_ms: u64) -> SmallVec<[V; 1]> {
         match self.key() {
             Some(key) => key.members::<V>(now_ms).filter_map(|all| all.get(name)).collect(),

@@ -53,7 +53,7 @@ impl ExternalWrites<'_, '_> {
     /// Who has written a string besides the external writer `node`.
     pub fn written(&self, key: KeyRef<'_>, node: u32) -> Result<StringWriters, AccessError> {
         let look = |key: &Key| {
-            let counters = key.incarnations().iter().map(|incarnation| incarnation.counter());
+            let counters = key.generations().iter().map(|generation| generation.counter());
             counters.fold((false, false), |(has_others, has_cells), counter| {
                 let has_cells = has_cells || counter.has_overlay_cells_of_others(node);
                 (has_others || counter.has_other_writers(node), has_cells)

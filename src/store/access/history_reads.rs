@@ -98,7 +98,7 @@ impl ScopeHistory<'_, '_> {
         let name = Derived::History.name(key.name);
         let stored = KeyRef::new(key.db, &name);
         self.keys.purge_opened(stored);
-        let trimmed_ms = self.keys.keyspace.recording.trim_marks.get(self.keys.now_ms);
+        let trimmed_ms = self.keys.keyspace.recording.trim_horizons.get(self.keys.now_ms);
         // The parts of a bucket that was removed are gone too.
         let kept_from_ms = |it: Resolution| {
             let trimmed_ms = trimmed_ms[it as usize..].iter().copied();

@@ -10,8 +10,8 @@ use super::hash::{HashEdit, HashView};
 use super::members::Missing;
 use super::recorded::RecordedKeys;
 use super::set::SetEdit;
-use crate::key::{KeyRef, TOKENS, TRIM_MARKS};
-use crate::table::{MINUTE_MS, TrimMarks, TrimTimes};
+use crate::key::{KeyRef, TOKENS, TRIM_HORIZONS};
+use crate::table::{MINUTE_MS, TrimHorizons, TrimTimes};
 use headcount_base::decimal::Decimal;
 use headcount_base::is_planted;
 use headcount_base::number::parse_i64;
@@ -58,15 +58,15 @@ impl RecordedKeys<'_> {
         };
         let old = hash.iter().filter_map(|it| Some((trim_of(it)?, FieldName::from_slice(it))));
         let (fields, old) = (hash.len(), old.take(TRIMMED_AT_ONCE).collect::<Vec<_>>());
-        let marked_ms = self.keyspace.recording.trim_marks.get(self.now_ms);
-        let mut trimmed_ms = marked_ms;
+        let horizon_ms = self.keyspace.recording.trim_horizons.get(self.now_ms);
+        let mut trimmed_ms = horizon_ms;
         for Bucket { resolution, period } in old.iter().flat_map(|(_, it)| self.buckets_of(it)) {
             if period.end_ms <= kept_from_ms[resolution as usize] {
                 trimmed_ms[resolution as usize] =
                     period.end_ms.max(trimmed_ms[resolution as usize]);
             }
         }
-        if trimmed_ms != marked_ms {
+        if trimmed_ms != horizon_ms {
             drop(keys);
             self.mark_trimmed(trimmed_ms);
             return (fields, 1);
@@ -95,9 +95,9 @@ impl RecordedKeys<'_> {
         }
     }
 
-    /// Replaces the marks of what was removed, before it is (H7).
+    /// Replaces the horizons of what was removed, before it is (H7).
     fn mark_trimmed(&self, trimmed_ms: TrimTimes) {
-        let (set, new) = (KeyRef::new(TOKENS, TRIM_MARKS), TrimMarks::members(trimmed_ms));
+        let (set, new) = (KeyRef::new(TOKENS, TRIM_HORIZONS), TrimHorizons::members(trimmed_ms));
         let new: Vec<_> = new.collect();
         // No client can give this key another type.
         let _ = self.open(&[set]).edit_members(set, Missing::Create, |all: &mut SetEdit<'_>| {

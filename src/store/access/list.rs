@@ -8,7 +8,7 @@ use super::value_snapshot::Value;
 use crate::forms::{AccessError, Entry, State};
 use crate::key::KeyRef;
 use crate::scope::{Edited, Keys, LoggedRemovals, Notice};
-use crate::table::RemovalMarker;
+use crate::table::RemovalProver;
 use headcount_base::{Name, Replica};
 use headcount_crdt::{
     End, Kind, ListElement, ListView, ListWriter, Ordered, Side, Tombstones, position_stamp,
@@ -22,7 +22,7 @@ pub struct ListEdit<'e> {
     writer: ListWriter,
     changed: bool,
     removals: &'e mut LoggedRemovals,
-    marker: Option<RemovalMarker<'e>>,
+    prover: Option<RemovalProver<'e>>,
 }
 
 impl Keys<'_> {
@@ -52,7 +52,7 @@ impl Keys<'_> {
         fn list_in(state: &mut State) -> Option<&mut State> {
             state.list().is_some().then_some(state)
         }
-        let marker = RemovalMarker::of(self.keyspace, &key);
+        let prover = RemovalProver::of(self.keyspace, &key);
         self.edit_or_create(
             (key, Kind::List),
             missing,
@@ -64,7 +64,7 @@ impl Keys<'_> {
                     writer: ListWriter::new(*write),
                     changed: false,
                     removals,
-                    marker,
+                    prover,
                 };
                 if let (false, EditTarget::Members(state)) =
                     (list.needs_no_tombstones(), &mut list.target)
@@ -198,8 +198,8 @@ impl ListEdit<'_> {
         let view = self.view();
         let names: Vec<Name> = indexes.iter().filter_map(|index| view.name_at(*index)).collect();
         for name in &names {
-            if let Some(marker) = self.marker.filter(|it| position_stamp(name) < it.tenure) {
-                marker.mark(Some(name), write.now_ms);
+            if let Some(prover) = self.prover.filter(|it| position_stamp(name) < it.tenure) {
+                prover.note(Some(name), write.now_ms);
             }
             self.changed |= match &mut self.target {
                 EditTarget::Members(State::List(list)) => {

@@ -3,7 +3,7 @@
 use crate::forms::{AccessError, Entry, PARTLY_DIRTY, State, StoredType};
 use crate::key::KeyRef;
 use crate::scope::{Edited, Keys, LoggedRemovals, MemberHooks, Notice, Written};
-use crate::table::RemovalMarker;
+use crate::table::RemovalProver;
 use headcount_base::Replica;
 use headcount_crdt::{Compact, Deadline, Key, Kind, MemberDeadline, MembersView, Value, Write};
 
@@ -23,13 +23,13 @@ pub struct MembersEdit<'e, V: Value> {
     /// Whether a field that existed was incremented. That alone does not set `changed`.
     pub(super) has_counted: bool,
     hooks: Option<MemberHooks<'e>>,
-    marker: Option<RemovalMarker<'e>>,
+    prover: Option<RemovalProver<'e>>,
 }
 
 pub(crate) enum EditTarget<'e, T> {
     /// The entry's state holds only the collection.
     Members(&'e mut T),
-    /// The entry needs a whole key, for example because it has several incarnations.
+    /// The entry needs a whole key, for example because it has several generations.
     Whole(&'e mut Key),
 }
 
@@ -62,8 +62,8 @@ impl Keys<'_> {
         edit: impl FnOnce(&mut MembersEdit<'_, V>) -> R,
     ) -> Result<Option<R>, AccessError> {
         let hooks = MemberHooks::of(self.keyspace, (&key, V::KIND), self.author);
-        let marker =
-            if V::KIND == Kind::SortedSet { RemovalMarker::of(self.keyspace, &key) } else { None };
+        let prover =
+            if V::KIND == Kind::SortedSet { RemovalProver::of(self.keyspace, &key) } else { None };
         let notice = Notice { members: hooks.is_none(), ..notice };
         self.edit_or_create(
             (key, V::KIND),
@@ -71,7 +71,7 @@ impl Keys<'_> {
             notice,
             V::of_mut,
             |target, write, removals| {
-                MembersEdit { marker, ..MembersEdit::new(target, write, removals, hooks) }.run(edit)
+                MembersEdit { prover, ..MembersEdit::new(target, write, removals, hooks) }.run(edit)
             },
         )
     }
@@ -191,7 +191,7 @@ impl<'e, V: Value> MembersEdit<'e, V> {
         hooks: Option<MemberHooks<'e>>,
     ) -> MembersEdit<'e, V> {
         let (changed, has_counted) = (false, false);
-        MembersEdit { target, write: *write, changed, has_counted, removals, hooks, marker: None }
+        MembersEdit { target, write: *write, changed, has_counted, removals, hooks, prover: None }
     }
 
     #[inline]
@@ -242,9 +242,9 @@ impl<'e, V: Value> MembersEdit<'e, V> {
             }
             EditTarget::Whole(key) => key.remove_member::<V>(&self.write, member),
         };
-        // A new score hides how old a member is, so all are marked.
-        if let Some(marker) = self.marker.filter(|_| was_in) {
-            marker.mark(Some(member), self.write.now_ms);
+        // A new score hides how old a member is, so all get a proof.
+        if let Some(prover) = self.prover.filter(|_| was_in) {
+            prover.note(Some(member), self.write.now_ms);
         }
         self.changed |= was_in;
         self.note_if(was_in, member)

@@ -41,7 +41,7 @@ mod pop_records;
 mod recorded;
 mod registers;
 mod reload;
-mod restore_marks;
+mod restore_receipts;
 mod retries;
 mod set;
 mod sorted_set;

@@ -10,7 +10,7 @@
 //! In a cluster, the token's hash also has notes of the increments that each replica has applied
 //! under the token (`count_note.rs`). No user name can collide with their field names.
 
-use crate::key::{INTERNAL, KeyRef, OF_USERS, REPEATS, TOKENS, TRIM_MARKS, may_have_tokens};
+use crate::key::{INTERNAL, KeyRef, OF_USERS, REPEATS, TOKENS, TRIM_HORIZONS, may_have_tokens};
 use headcount_base::hash::{TOKEN_PAGES, hash_name};
 
 /// Whether a token must be refused, because its name could collide with another token's hash, or
@@ -51,16 +51,16 @@ pub fn is_of_pops(db: u16, name: &[u8]) -> bool {
     db == TOKENS && !may_have_tokens(db, name)
 }
 
-/// Whether the key belongs to ONCE. The marks of restores and the records of pops share its
+/// Whether the key belongs to ONCE. The receipts of restores and the records of pops share its
 /// database.
 pub fn is_of_once(db: u16, name: &[u8]) -> bool {
     may_have_tokens(db, name) && !name.starts_with(INTERNAL)
 }
 
-/// Whether a key of ONCE has tokens, and not the trim marks of histories, which backups keep with
-/// them.
+/// Whether a key of ONCE has tokens, and not the trim horizons of histories, which backups keep
+/// with them.
 pub fn has_tokens(name: &[u8]) -> bool {
-    name != TRIM_MARKS
+    name != TRIM_HORIZONS
 }
 
 /// The key of the set of duplicate increments.

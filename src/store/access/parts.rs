@@ -11,7 +11,7 @@ use super::flushing::Flusher;
 use super::history_writes::{Histories, ScopeHistory};
 use super::listing::Listing;
 use super::pop_records::PopRecords;
-use super::restore_marks::RestoreMarks;
+use super::restore_receipts::RestoreReceipts;
 use super::retries::Retries;
 use super::token_pages::ScopeTokens;
 use super::value_snapshot::Copies;
@@ -39,8 +39,8 @@ impl Keyspace {
 
     /// The backups that have been restored here.
     #[inline(always)]
-    pub fn restore_marks(&self) -> RestoreMarks<'_> {
-        RestoreMarks { keyspace: self }
+    pub fn restore_receipts(&self) -> RestoreReceipts<'_> {
+        RestoreReceipts { keyspace: self }
     }
 
     /// Eviction at `maxmemory`.

@@ -4,25 +4,25 @@
 //! Three hidden keys have them, and are replicated and stored like any key:
 //!
 //! - a hash with the elements of each pop under its ticket, until the verdict on that arrives;
-//! - a set with a mark for each element that a tenure has removed and an earlier one may have
+//! - a set with a proof for each element that a tenure has removed and an earlier one may have
 //!   popped too;
-//! - a set of the tenures that have made marks.
+//! - a set of the tenures that have made proofs.
 //!
 //! Commands only note what they pop. Each drain ends by writing that, so a pop costs no further
 //! lock, and no batch has a pop before its record.
 
 use super::{Missing, SortedEdit};
-use crate::key::{KeyRef, POP_MARKS, POP_RECORDS, POP_TENURES, TOKENS};
+use crate::key::{KeyRef, POP_PROOFS, POP_RECORDS, POP_TENURES, TOKENS};
 use crate::scope::{Keys, Mode};
 use crate::table::{
-    Keyspace, MARKS_MS, POP_RECORD_MS, PopSource, PoppedElement, RemovalMark, mark_fingerprints,
+    Keyspace, POP_RECORD_MS, PROOFS_MS, PopSource, PoppedElement, RemovalProof, proof_fingerprints,
 };
 use headcount_base::{Stamp, is_planted};
 use headcount_config::EventClasses;
 use headcount_crdt::{End, MemberDeadline};
 use std::collections::BTreeSet;
 
-impl RemovalMark {
+impl RemovalProof {
     fn member(self) -> Vec<u8> {
         [self.tenure.0.to_be_bytes(), self.fingerprint.to_be_bytes()].concat()
     }
@@ -43,7 +43,7 @@ impl PopRecords<'_> {
             return Vec::new();
         }
         let now_ms = self.keyspace.popped.last_ms();
-        let hidden = [POP_RECORDS, POP_MARKS, POP_TENURES].map(|name| KeyRef::new(TOKENS, name));
+        let hidden = [POP_RECORDS, POP_PROOFS, POP_TENURES].map(|name| KeyRef::new(TOKENS, name));
         let open = |key| {
             let keys = match is_blocking {
                 true => Some(self.keyspace.open_while_blocked(&[key], Mode::Exclusive, now_ms)),
@@ -59,30 +59,30 @@ impl PopRecords<'_> {
                 extend_pop_record(&mut keys, hidden[0], ticket, record);
             }
         }
-        // Marks matter only to replies, which wait for a whole drain.
+        // Proofs matter only to replies, which wait for a whole drain.
         match is_blocking {
-            true => self.write_marks(&self.keyspace.popped.take_marks(), now_ms),
+            true => self.write_proofs(&self.keyspace.popped.take_proofs(), now_ms),
             false => self.keyspace.popped.raise_flag(),
         }
         hidden.map(|key| self.keyspace.lock_of(key)).into()
     }
 
-    fn write_marks(self, marks: &BTreeSet<RemovalMark>, now_ms: u64) {
+    fn write_proofs(self, proofs: &BTreeSet<RemovalProof>, now_ms: u64) {
         let add = |name, members: &mut dyn Iterator<Item = (Vec<u8>, Stamp)>| {
             let set = KeyRef::new(TOKENS, name);
             let mut keys = self.keyspace.open_while_blocked(&[set], Mode::Exclusive, now_ms);
             for (member, tenure) in members {
                 if !is_in_set(&keys, set, &member) {
-                    let deadline = MemberDeadline::Set(Some(tenure.ms() + MARKS_MS));
+                    let deadline = MemberDeadline::Set(Some(tenure.ms() + PROOFS_MS));
                     _ = keys.edit_set(set, Missing::Create, |all| all.insert(&member, deadline));
                 }
             }
         };
-        if !marks.is_empty() {
-            add(POP_MARKS, &mut marks.iter().map(|it| (it.member(), it.tenure)));
+        if !proofs.is_empty() {
+            add(POP_PROOFS, &mut proofs.iter().map(|it| (it.member(), it.tenure)));
             add(
                 POP_TENURES,
-                &mut marks.iter().map(|it| (it.tenure.0.to_be_bytes().into(), it.tenure)),
+                &mut proofs.iter().map(|it| (it.tenure.0.to_be_bytes().into(), it.tenure)),
             );
         }
     }
@@ -125,9 +125,9 @@ impl PopRecords<'_> {
         let mut elements = PoppedElement::decode_all(&record).unwrap_or_default();
         elements.retain(|it| self.keyspace.quorum_keys.contains(&it.key) && may_return(it));
         let is_wanted =
-            |it: &PoppedElement| is_planted!(ReturnedTwice) || !self.is_marked_since(it, now_ms);
+            |it: &PoppedElement| is_planted!(ReturnedTwice) || !self.is_removed_since(it, now_ms);
         // The record can arrive before the removal. While the key is locked, no command can pop the
-        // element between the search for its marks and its withdrawal.
+        // element between the search for its proofs and its withdrawal.
         elements.retain(|element| {
             let key = KeyRef::new(element.db, &element.key);
             let mut keys = self.keyspace.open_while_blocked(&[key], Mode::Exclusive, now_ms);
@@ -135,12 +135,12 @@ impl PopRecords<'_> {
             is_wanted(element) && withdraw(&mut keys, key, element)
         });
         // Another tenure may have popped the same elements without a reply.
-        let mark = |it: &PoppedElement| {
+        let proof = |it: &PoppedElement| {
             let tenure = self.keyspace.quorum_keys.tenure_of(&it.key)?.first_stamp;
-            let [fingerprint, ..] = mark_fingerprints(it.db, &it.key, &it.name);
-            (it.tenure < tenure).then_some(RemovalMark { tenure, fingerprint })
+            let [fingerprint, ..] = proof_fingerprints(it.db, &it.key, &it.name);
+            (it.tenure < tenure).then_some(RemovalProof { tenure, fingerprint })
         };
-        self.write_marks(&elements.iter().filter_map(mark).collect(), now_ms);
+        self.write_proofs(&elements.iter().filter_map(proof).collect(), now_ms);
         elements
     }
 
@@ -155,9 +155,9 @@ impl PopRecords<'_> {
         true
     }
 
-    fn is_marked_since(self, element: &PoppedElement, now_ms: u64) -> bool {
+    fn is_removed_since(self, element: &PoppedElement, now_ms: u64) -> bool {
         let open = |key| self.keyspace.open_while_blocked(&[key], Mode::Exclusive, now_ms);
-        let [marks, tenures] = [POP_MARKS, POP_TENURES].map(|name| KeyRef::new(TOKENS, name));
+        let [proofs, tenures] = [POP_PROOFS, POP_TENURES].map(|name| KeyRef::new(TOKENS, name));
         let stamp = |member: &[u8]| Some(Stamp(u64::from_be_bytes(member.try_into().ok()?)));
         let later: Vec<Stamp> = match open(tenures).set(tenures) {
             Ok(Some(all)) => {
@@ -165,12 +165,12 @@ impl PopRecords<'_> {
             }
             _ => Vec::new(),
         };
-        let keys = open(marks);
-        let has_mark = |tenure, fingerprint| {
-            is_in_set(&keys, marks, &RemovalMark { tenure, fingerprint }.member())
+        let keys = open(proofs);
+        let has_proof = |tenure, fingerprint| {
+            is_in_set(&keys, proofs, &RemovalProof { tenure, fingerprint }.member())
         };
-        let fingerprints = mark_fingerprints(element.db, &element.key, &element.name);
-        later.iter().any(|tenure| fingerprints.iter().any(|it| has_mark(*tenure, *it)))
+        let fingerprints = proof_fingerprints(element.db, &element.key, &element.name);
+        later.iter().any(|tenure| fingerprints.iter().any(|it| has_proof(*tenure, *it)))
     }
 
     /// Makes the record of the `later` ticket a part of the `earlier` one's, which costs much less

@@ -1,7 +1,7 @@
 //! Garbage collection of tombstones, by causal stability (see docs/design/replication.md).
 //!
 //! Once all members have confirmed that they hold what this node held when it closed a GC cycle,
-//! the caller *collects* the keys of that cycle. Expired incarnations take two more steps: the
+//! the caller *collects* the keys of that cycle. Expired generations take two more steps: the
 //! caller marks them as *causally stable*, and *drops* them once all members have done the same.
 
 use super::OldNames;
@@ -13,12 +13,12 @@ use headcount_crdt::{Adoption, Dropped, Due, GcCycle, Key, Postponed};
 use smallvec::SmallVec;
 use std::collections::BTreeSet;
 
-/// A key with some of its expired incarnations.
+/// A key with some of its expired generations.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExpiredKey {
     pub db: u16,
     pub name: Name,
-    /// The deadline tags of the incarnations, sorted.
+    /// The deadline tags of the generations, sorted.
     expired: SmallVec<[Tag; 1]>,
 }
 
@@ -27,7 +27,7 @@ impl ExpiredKey {
         ExpiredKey { db, name, expired: sorted(expired) }
     }
 
-    /// The deadline tags of the key's expired incarnations.
+    /// The deadline tags of the key's expired generations.
     pub fn expired(&self) -> &[Tag] {
         &self.expired
     }
@@ -121,7 +121,7 @@ impl TombstoneCollector<'_> {
             let is_unlisted = !has_gc_cycles && !is_whole && entry.flags.has(HAS_TOMBSTONES);
             shard.collected = shard.collected.max(confirmed.upto);
             self.edit_garbage(&mut shard, key, now_ms, |_, state| {
-                let is_old = |id| old.is_some_and(|old| old.has_incarnation(key, id));
+                let is_old = |id| old.is_some_and(|old| old.has_generation(key, id));
                 let tables = state.collect_tables(now_ms, due, |id| !is_old(id));
                 step.budget =
                     step.budget.saturating_sub(state.narrow(now_ms, &mut due, step.budget));
@@ -136,7 +136,7 @@ impl TombstoneCollector<'_> {
         (step.budget, step.rest) = (step.budget.saturating_sub(1), due.rest());
     }
 
-    /// Finds the expired incarnations for which keys are listed, apart from the `old` ones.
+    /// Finds the expired generations for which keys are listed, apart from the `old` ones.
     pub fn expired_keys(self, keys: &[ListedKey], old: Option<&OldNames>) -> Vec<ExpiredKey> {
         let mut found = Vec::new();
         for listings in keys.chunk_by(|one, next| one.is_same_key(next) && one <= next) {
@@ -151,8 +151,8 @@ impl TombstoneCollector<'_> {
                 let is_listed = |tag| listings.binary_search(&listed.with_expired(tag)).is_ok();
                 let (young, old): (SmallVec<[_; 1]>, _) = (all.map(|(id, it)| (id, it.tag())))
                     .filter(|(_, tag)| is_listed(*tag))
-                    .partition(|(id, _)| !old.is_some_and(|old| old.has_incarnation(key, *id)));
-                // Incarnations that share a deadline are marked and dropped together.
+                    .partition(|(id, _)| !old.is_some_and(|old| old.has_generation(key, *id)));
+                // Generations that share a deadline are marked and dropped together.
                 let old = sorted(old.into_iter().map(|(_, tag)| tag));
                 let young = young.into_iter().map(|(_, tag)| tag);
                 let expired = sorted(young.filter(|tag| old.binary_search(tag).is_err()));
@@ -166,7 +166,7 @@ impl TombstoneCollector<'_> {
         found
     }
 
-    /// Marks expired incarnations as causally stable: all members know that they have expired. They
+    /// Marks expired generations as causally stable: all members know that they have expired. They
     /// are no longer sent to peers, and a peer that sends one with another deadline has created it
     /// again. `gc_cycle` is the cycle in which they expired, or 0 if they became stable before this
     /// boot. Returns the lock numbers of their shards.
@@ -191,7 +191,7 @@ impl TombstoneCollector<'_> {
         self.keyspace.shard(lock).read().stable_deadlines.listed_in(db_of(lock), gc_cycle)
     }
 
-    /// Drops the incarnations that all members have marked as causally stable.
+    /// Drops the generations that all members have marked as causally stable.
     pub fn drop_stable(self, keys: &[ExpiredKey], now_ms: u64) {
         for ExpiredKey { db, name, expired } in keys {
             let key = KeyRef::new(*db, name);
@@ -237,7 +237,7 @@ impl TombstoneCollector<'_> {
         let mut state = entry.take_key(self.keyspace.me());
         let Collected { resets, waits, is_unfinished } = edit(entry, &mut state);
         entry.recall_newest(&mut state);
-        let is_empty = state.incarnations().is_empty();
+        let is_empty = state.generations().is_empty();
         let is_gone = is_empty && !entry.flags.has(DIRTY);
         entry.set_key(state, self.keyspace.me(), now_ms);
         entry.state.shrink_emptied();
@@ -274,9 +274,9 @@ impl TombstoneCollector<'_> {
         now_ms: u64,
     ) -> (Collected, Dropped) {
         let ConfirmedGarbage { passed_ms, side, .. } = *confirmed;
-        let is_young = |id: Tag| !side.is_some_and(|side| side.old.has_incarnation(key, id));
+        let is_young = |id: Tag| !side.is_some_and(|side| side.old.has_generation(key, id));
         let are_young = |state: &Key| {
-            state.incarnations().iter().all(|it| it.is_past(now_ms) || is_young(it.id()))
+            state.generations().iter().all(|it| it.is_past(now_ms) || is_young(it.id()))
         };
         if let Some(side) = side {
             state.hold(now_ms, due, |id, member| side.old.has_member(key, id, member));

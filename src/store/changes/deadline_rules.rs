@@ -5,21 +5,21 @@ use crate::forms::{Entry, HAS_TOMBSTONES, NEVER_EXPIRES, PARTLY_DIRTY, VISIBLE};
 use crate::key::KeyRef;
 use crate::table::{Cause, Change, EntrySummary, Keyspace, Shard};
 use headcount_base::Tag;
-use headcount_crdt::{Adoption, Field, Incarnation, Key, Score, Write};
+use headcount_crdt::{Adoption, Field, Generation, Key, Score, Write};
 
-/// How many of the incarnations that were set aside last a merge searches for an expired offer.
+/// How many of the generations that were set aside last a merge searches for an expired offer.
 const RECENT_MAX: usize = 16;
 
 /// A write that a node makes by itself when it merges a peer's state of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Repair {
-    /// Deletes the expired incarnations that the peer has created again.
+    /// Deletes the expired generations that the peer has created again.
     DeleteOutlived,
     /// Amends the fields and scores that the peer has created again.
     AmendRecreated,
     /// Keeps the deadline of a string from an update that loses to it in the merge.
     OverruleStaleUpdates,
-    /// Lets incarnations adopt the deadlines that have missed them.
+    /// Lets generations adopt the deadlines that have missed them.
     AdoptDeadlines,
 }
 
@@ -30,7 +30,7 @@ impl Repair {
     pub const AFTER_MERGE: [Repair; 1] = [Repair::AdoptDeadlines];
 
     /// Repairs a whole key, and returns whether it has changed. `stable` has the deadlines of its
-    /// causally stable incarnations.
+    /// causally stable generations.
     pub fn apply(self, mine: &mut Key, theirs: &Key, stable: &[Tag], write: &Write) -> bool {
         match self {
             Repair::DeleteOutlived => mine.delete_outlived(write, theirs, stable),
@@ -61,7 +61,7 @@ impl Keyspace {
         let Some(entry) = shard.find(key.hash, key.name).filter(|_| self.has_peers()) else {
             return;
         };
-        let (me, mut all) = (self.me(), theirs.incarnations().iter());
+        let (me, mut all) = (self.me(), theirs.generations().iter());
         let stable = || shard.stable_deadlines_of(key.hash, me);
         let is_needed = match repair {
             Repair::DeleteOutlived => all.any(|theirs| {
@@ -75,7 +75,7 @@ impl Keyspace {
                     || theirs.counter().base().get().is_some()
                         && mine() > Some(theirs.deadline().tag())
             }),
-            // Only the entry knows the incarnations that it has set aside.
+            // Only the entry knows the generations that it has set aside.
             Repair::AdoptDeadlines => {
                 return self.adopt_deadlines(shard, key, Adoption::Cautious, now_ms);
             }
@@ -91,7 +91,7 @@ impl Keyspace {
         }
     }
 
-    /// Lets the incarnations of a key adopt the deadlines that have missed them.
+    /// Lets the generations of a key adopt the deadlines that have missed them.
     pub(super) fn adopt_deadlines(
         &self,
         shard: &mut Shard,
@@ -100,14 +100,14 @@ impl Keyspace {
         now_ms: u64,
     ) {
         let Some(entry) = shard.find(key.hash, key.name) else { return };
-        let all = entry.key().map_or(&[][..], Key::incarnations);
+        let all = entry.key().map_or(&[][..], Key::generations);
         let lacks_deadline = entry.expires_at_ms() == NEVER_EXPIRES
             || all.iter().any(|it| it.deadline().at_ms().is_none());
         let is_confirmed = adoption == Adoption::Confirmed;
         let has_others = all.len() > 1 || is_confirmed && entry.has_superseded();
         let recent = entry.superseded_deadlines().rev().take(RECENT_MAX).map(|(id, _)| id);
         let has_offer =
-            all.iter().map(Incarnation::id).chain(recent).any(|id| id.replica.is_for_deadlines());
+            all.iter().map(Generation::id).chain(recent).any(|id| id.replica.is_for_deadlines());
         if self.has_peers()
             && (has_offer || entry.flags.has(VISIBLE) && lacks_deadline && has_others)
         {
@@ -159,7 +159,7 @@ impl Keyspace {
         let mut state = entry.take_key(self.me());
         let has_changed = edit(entry, &mut state, &self.write(now_ms));
         // The next command has to win over the tags that `edit` has derived from others.
-        state.incarnations().iter().for_each(|it| self.observe(it.deadline().tag().stamp));
+        state.generations().iter().for_each(|it| self.observe(it.deadline().tag().stamp));
         entry.set_key(state, self.me(), now_ms);
         if has_changed {
             entry.flags.lower(PARTLY_DIRTY);
@@ -171,7 +171,7 @@ impl Keyspace {
 }
 
 /// Whether `theirs` may have created a field or score again that the entry has, or has had.
-fn may_have_recreated(entry: &Entry, theirs: &Incarnation, now_ms: u64) -> bool {
+fn may_have_recreated(entry: &Entry, theirs: &Generation, now_ms: u64) -> bool {
     let has_garbage = || entry.flags.has(HAS_TOMBSTONES) || entry.first_expiry_ms() <= now_ms;
     theirs.members::<Field>().is_some_and(|it| has_garbage() || it.may_amend_live(now_ms))
         || theirs.members::<Score>().is_some_and(|it| has_garbage() || it.may_amend_live(now_ms))

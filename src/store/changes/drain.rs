@@ -339,7 +339,7 @@ impl Peers<'_> {
 
 impl Entry {
     /// Passes the entry's name and its delta to `sink`, unless nothing has to be reported. The
-    /// common forms are not copied. `stable` are the deadlines of causally stable incarnations,
+    /// common forms are not copied. `stable` are the deadlines of causally stable generations,
     /// which are left out. So are offers that no write after the stamp `since` can adopt: peers
     /// that have dropped them would get them back. `peers` is `None` if the delta is for none.
     fn drain(
@@ -394,10 +394,10 @@ impl Entry {
         if let Some(members) = self.state.members_mut() {
             members.shrink();
         }
-        state.drop_incarnations(|incarnation| {
-            is_stable(stable, incarnation) || !has_peers && incarnation.reports_nothing()
+        state.drop_generations(|generation| {
+            is_stable(stable, generation) || !has_peers && generation.reports_nothing()
         });
-        if !state.incarnations().is_empty() {
+        if !state.generations().is_empty() {
             sink(&self.name, &Delta::Key(&state));
         }
     }

@@ -72,10 +72,10 @@ fn garbage_bytes(entry: &Entry) -> usize {
     if !entry.flags.has(VISIBLE) {
         return entry.heap_bytes() + INDEX_BYTES;
     }
-    let incarnations = || entry.key().into_iter().flat_map(|key| key.incarnations());
-    let collections = incarnations().flat_map(|it| it.collections().each()).map(|(_, it)| it);
+    let generations = || entry.key().into_iter().flat_map(|key| key.generations());
+    let collections = generations().flat_map(|it| it.collections().each()).map(|(_, it)| it);
     let collections = collections.chain(entry.state.members().and_then(Members::as_full));
     entry.state.heap_bytes()
         + collections.map(|it| UNPACKED_BYTES + it.tombstone_bytes()).sum::<usize>()
-        + incarnations().map(|it| UNPACKED_BYTES + it.counter().unstable_bytes()).sum::<usize>()
+        + generations().map(|it| UNPACKED_BYTES + it.counter().unstable_bytes()).sum::<usize>()
 }

@@ -91,7 +91,7 @@ impl TombstoneCollector<'_> {
     }
 
     /// Brings back what had expired in these keys before the clock was set back to `now_ms`.
-    /// Returns the keys with those of their incarnations that have still expired.
+    /// Returns the keys with those of their generations that have still expired.
     pub fn restore_unexpired(self, keys: &[ListedKey], now_ms: u64) -> Vec<ListedKey> {
         let mut restored = Vec::new();
         for listings in keys.chunk_by(ListedKey::is_same_key) {
@@ -165,14 +165,14 @@ impl ListedKey {
 }
 
 impl Entry {
-    /// The ids and deadlines of the incarnations that are not set aside.
+    /// The ids and deadlines of the generations that are not set aside.
     fn deadlines(&self, me: Replica) -> impl Iterator<Item = (Tag, DeadlineRegister)> {
-        let whole = self.key().into_iter().flat_map(Key::incarnations);
+        let whole = self.key().into_iter().flat_map(Key::generations);
         let compact = self.is_compact().then(|| (self.id(), self.deadline(me)));
         whole.map(|it| (it.id(), *it.deadline())).chain(compact)
     }
 
-    /// The ids and deadlines of all incarnations. Those that wait for absent members come last.
+    /// The ids and deadlines of all generations. Those that wait for absent members come last.
     pub(super) fn all_deadlines(
         &self,
         me: Replica,
@@ -180,12 +180,12 @@ impl Entry {
         self.deadlines(me).chain(self.superseded_deadlines().rev())
     }
 
-    /// The deadline tags of the entry's expired incarnations.
+    /// The deadline tags of the entry's expired generations.
     pub(crate) fn expired_deadlines(&self, me: Replica, now_ms: u64) -> impl Iterator<Item = Tag> {
         self.all_deadlines(me).filter(move |(_, it)| it.is_past(now_ms)).map(|(_, it)| it.tag())
     }
 
-    /// The deadline tags of the expired incarnations that the next GC cycle has to list.
+    /// The deadline tags of the expired generations that the next GC cycle has to list.
     fn newly_expired(&self, me: Replica, now_ms: u64) -> SmallVec<[Tag; 1]> {
         let all = self.deadlines(me).map(|(_, it)| it).chain(self.unlisted_deadlines());
         all.filter(|it| it.is_past(now_ms)).map(|it| it.tag()).collect()

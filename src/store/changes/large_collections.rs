@@ -8,12 +8,12 @@ use headcount_crdt::{
     CausalContext, Collections, Counter, FullMembers, Key, Kind, MemberCursor, MemberScan, Members,
 };
 
-/// Names the collection of one type in one incarnation of a key.
+/// Names the collection of one type in one generation of a key.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct CollectionId {
     pub db: u16,
     pub name: Name,
-    pub incarnation: Tag,
+    pub generation: Tag,
     pub kind: Kind,
 }
 
@@ -54,10 +54,10 @@ impl States<'_> {
             len > small_max || len > 1 && it.heap_bytes() / MEMBER_BYTES > small_max
         };
         let large = entry.collections().filter(|(_, members)| is_large(*members));
-        let id_of = |(incarnation, members): (Tag, &dyn Members)| CollectionId {
+        let id_of = |(generation, members): (Tag, &dyn Members)| CollectionId {
             db,
             name: entry.name.clone(),
-            incarnation,
+            generation,
             kind: members.kind(),
         };
         let collections: Vec<_> = large.map(id_of).collect();
@@ -108,7 +108,7 @@ impl States<'_> {
         self.read_collection(id, |members, page_of| page_of(members.head_with(context)))
     }
 
-    /// Reads a collection in its full form, unless its incarnation is causally stable.
+    /// Reads a collection in its full form, unless its generation is causally stable.
     pub(super) fn read_collection<R>(
         self,
         id: &CollectionId,
@@ -117,13 +117,13 @@ impl States<'_> {
         let key = self.keyspace.has_database(id.db).then(|| KeyRef::new(id.db, &id.name))?;
         let shard = self.keyspace.shard(self.keyspace.lock_of(key)).read();
         let entry = shard.find(key.hash, key.name)?;
-        let deadline = entry.deadline_of(id.incarnation, self.keyspace.me())?;
+        let deadline = entry.deadline_of(id.generation, self.keyspace.me())?;
         if deadline.is_among(&shard.stable_deadlines_of(key.hash, self.keyspace.me())) {
             return None;
         }
         let mut all = entry.collections();
-        let (_, members) = all.find(|(at, it)| (*at, it.kind()) == (id.incarnation, id.kind))?;
-        let page_of = |part| Key::single(id.incarnation, deadline, Counter::default(), part);
+        let (_, members) = all.find(|(at, it)| (*at, it.kind()) == (id.generation, id.kind))?;
+        let page_of = |part| Key::single(id.generation, deadline, Counter::default(), part);
         Some(match members.as_full() {
             Some(full) => read(full, &page_of),
             None => read(members.to_collections().each().next()?.1, &page_of),
@@ -133,10 +133,10 @@ impl States<'_> {
 
 impl CollectionId {
     pub(super) fn all_in(db: u16, entry: &Entry) -> impl Iterator<Item = CollectionId> {
-        entry.collections().map(move |(incarnation, members)| CollectionId {
+        entry.collections().map(move |(generation, members)| CollectionId {
             db,
             name: entry.name.clone(),
-            incarnation,
+            generation,
             kind: members.kind(),
         })
     }

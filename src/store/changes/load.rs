@@ -126,7 +126,7 @@ impl Loader<'_> {
                 count.cells.iter().any(|(replica, _)| replica.node != node)
             }
             KeyDelta::State(DecodedState::Key(key)) => {
-                key.incarnations().iter().any(|it| it.counter().has_other_writers(node))
+                key.generations().iter().any(|it| it.counter().has_other_writers(node))
             }
             _ => false,
         };

@@ -22,7 +22,7 @@ pub struct MergeOutcome {
     /// Whether the digests now have something that they left out before: expired data whose
     /// deadline was replaced, or the deadline of a key that had no value.
     pub revived: bool,
-    /// Whether an incarnation that was live here has got a deadline in the past, or bits may have
+    /// Whether a generation that was live here has got a deadline in the past, or bits may have
     /// got a write or reset that other nodes cannot apply.
     pub has_ended: bool,
     /// Whether the merge has changed a collection in a way that peers cannot reproduce.

@@ -6,7 +6,7 @@ use crate::forms::{DIRTY, Entry, PARTLY_DIRTY, STALE, State};
 use crate::key::KeyRef;
 use crate::table::{Cause, Change, EntrySummary, Keyspace, Shard};
 use headcount_base::{Replica, Tag};
-use headcount_crdt::{Incarnation, Key};
+use headcount_crdt::{Generation, Key};
 
 impl Keyspace {
     /// Merges a state as a whole key, with the repairs that it needs.
@@ -34,8 +34,8 @@ impl Keyspace {
             || shard.find(key.hash, key.name).is_some_and(|it| it.kind(now_ms).is_some());
         let is_bare = || {
             let has_string =
-                |it: &Incarnation| it.omitted_string().is_some() && it.deadline().at_ms().is_some();
-            theirs.kind(now_ms).is_none() && !theirs.incarnations().iter().any(has_string)
+                |it: &Generation| it.omitted_string().is_some() && it.deadline().at_ms().is_some();
+            theirs.kind(now_ms).is_none() && !theirs.generations().iter().any(has_string)
         };
         if merged.revived && self.has_peers() && is_bare() && has_value() {
             self.mark_merged(&mut shard, key);
@@ -111,11 +111,11 @@ impl Keyspace {
         }
         let mut key = entry.take_key(me);
         entry.recall_for_merge(&mut key, theirs);
-        let is_new = key.incarnations().is_empty();
+        let is_new = key.generations().is_empty();
         let (expired, unused_deadlines) = (key.expired(now_ms), key.unused_deadlines());
-        key.drop_incarnations(|incarnation| {
-            is_stable(stable, incarnation)
-                && theirs.incarnations().iter().any(|l| is_recreated(l, incarnation))
+        key.drop_generations(|generation| {
+            is_stable(stable, generation)
+                && theirs.generations().iter().any(|l| is_recreated(l, generation))
         });
         let mut ended = theirs.expired(now_ms);
         ended.retain(|id| key.has_any_present(&[*id], now_ms));
@@ -169,14 +169,14 @@ impl Entry {
     }
 }
 
-/// Whether the incarnation is causally stable: all members know that it has expired.
-pub(crate) fn is_stable(stable: &[Tag], incarnation: &Incarnation) -> bool {
-    incarnation.deadline().is_among(stable)
+/// Whether the generation is causally stable: all members know that it has expired.
+pub(crate) fn is_stable(stable: &[Tag], generation: &Generation) -> bool {
+    generation.deadline().is_among(stable)
 }
 
-/// Whether `theirs` has the id of an incarnation that has `expired` here, but another deadline.
-/// Either the peer has dropped the incarnation and created it again, or it extended the deadline in
-/// time by its own clock. In both cases the peer has the whole incarnation.
-fn is_recreated(theirs: &Incarnation, expired: &Incarnation) -> bool {
+/// Whether `theirs` has the id of a generation that has `expired` here, but another deadline.
+/// Either the peer has dropped the generation and created it again, or it extended the deadline in
+/// time by its own clock. In both cases the peer has the whole generation.
+fn is_recreated(theirs: &Generation, expired: &Generation) -> bool {
     theirs.id() == expired.id() && theirs.deadline().tag() != expired.deadline().tag()
 }

@@ -1,6 +1,6 @@
 //! The names that absent members may know (docs/design/absence.md).
 //!
-//! A *name* is that of a key incarnation, or of a member in one. It is *old* if this node had any
+//! A *name* is that of a key generation, or of a member in one. It is *old* if this node had any
 //! state of it during a scan, and *young* otherwise. Only 40 bits of its hash are kept, so a few
 //! young names count as old: one in 100,000 if there are ten million old ones. Nodes store
 //! these hashes and send them to each other, so the hash function is a part of the formats.
@@ -40,13 +40,13 @@ impl OldNames {
         &self.0[..]
     }
 
-    pub(super) fn has_incarnation(&self, key: KeyRef<'_>, id: Tag) -> bool {
+    pub(super) fn has_generation(&self, key: KeyRef<'_>, id: Tag) -> bool {
         self.contains(hash_of(key, id))
     }
 
     pub(super) fn has_member(&self, key: KeyRef<'_>, id: Tag, member: &[u8]) -> bool {
-        let incarnation = hash_of(key, id);
-        self.contains(incarnation) && self.contains(xxh3_64_with_seed(member, incarnation))
+        let generation = hash_of(key, id);
+        self.contains(generation) && self.contains(xxh3_64_with_seed(member, generation))
     }
 
     pub fn heap_bytes(&self) -> usize {
@@ -101,7 +101,7 @@ impl NameScan {
         None
     }
 
-    /// Adds the incarnations of the next entry, and returns their number.
+    /// Adds the generations of the next entry, and returns their number.
     fn read_entry(&mut self, keyspace: &Keyspace) -> Option<usize> {
         self.entries.read_next(keyspace, |db, entry| {
             self.collections
@@ -122,10 +122,10 @@ impl NameScan {
         mut cursor: MemberCursor,
         budget: &mut ScanBudget,
     ) {
-        let incarnation = hash_of(KeyRef::new(id.db, &id.name), id.incarnation);
+        let generation = hash_of(KeyRef::new(id.db, &id.name), id.generation);
         let names = RefCell::new(&mut self.names);
         let note_name = |member: &[u8]| {
-            names.borrow_mut().push(xxh3_64_with_seed(member, incarnation));
+            names.borrow_mut().push(xxh3_64_with_seed(member, generation));
             false
         };
         let visitor = MemberVisitor::Picks(&note_name);
@@ -143,9 +143,9 @@ mod tests {
     #[test]
     fn the_stored_hashes_do_not_change() {
         let id = Tag { stamp: Stamp(5), replica: Replica { node: 7, epoch: 2 } };
-        let incarnation = hash_of(KeyRef::new(3, b"online"), id);
+        let generation = hash_of(KeyRef::new(3, b"online"), id);
         assert_eq!(
-            [incarnation, xxh3_64_with_seed(b"ada", incarnation)],
+            [generation, xxh3_64_with_seed(b"ada", generation)],
             [0x6de3_7f4f_941b_98df, 0x7993_a812_86c7_e547]
         );
     }

@@ -44,7 +44,7 @@ pub struct Restorer<'a, 'k> {
 }
 
 impl Restorer<'_, '_> {
-    /// Merges a state into a key, except for expired incarnations. This node then sends the whole
+    /// Merges a state into a key, except for expired generations. This node then sends the whole
     /// result to its peers, like a write of its own. `admits` decides whether the state may be
     /// merged into a shard whose tombstones were collected up to the given GC cycle; the rule is in
     /// docs/design/backup.md. `writers` are the other replicas that are writing at present.
@@ -64,10 +64,10 @@ impl Restorer<'_, '_> {
         if !keyspace.history.keeps_invisible_entries() {
             return Err(NotMerged::NoTombstones);
         }
-        // Expired incarnations are invisible anyway. Other nodes may have created new ones with the
+        // Expired generations are invisible anyway. Other nodes may have created new ones with the
         // same ids since, which would expire if the old ones were merged.
-        theirs.drop_incarnations(|incarnation| incarnation.is_past(now_ms));
-        if theirs.incarnations().is_empty() {
+        theirs.drop_generations(|generation| generation.is_past(now_ms));
+        if theirs.generations().is_empty() {
             return Ok(());
         }
         let mine = self.keys.states().whole(key).unwrap_or_default();

@@ -10,9 +10,9 @@ impl Tokens<'_> {
     /// peers and the log. No client can delete a token, so unlike other keys of a backup it cannot
     /// undo a deletion. The caller must hold no key.
     pub fn restore(self, name: &[u8], mut theirs: Key, now_ms: u64) {
-        // A new incarnation with the same id would expire along with an old one.
-        theirs.drop_incarnations(|incarnation| incarnation.is_past(now_ms));
-        if theirs.incarnations().is_empty() {
+        // A new generation with the same id would expire along with an old one.
+        theirs.drop_generations(|generation| generation.is_past(now_ms));
+        if theirs.generations().is_empty() {
             return;
         }
         self.keyspace.history.note_merged_backup(now_ms);

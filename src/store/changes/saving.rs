@@ -23,7 +23,7 @@ impl Saver<'_> {
     }
 
     /// Reads all keys of one part of a database, a few at a time under a shared lock. `sink` gets
-    /// each key's whole state, and the deadline tags of its causally stable incarnations. A large
+    /// each key's whole state, and the deadline tags of its causally stable generations. A large
     /// collection comes in several states, which have to be merged.
     pub fn save<E>(
         self,

@@ -19,7 +19,7 @@ pub struct States<'k> {
 
 impl States<'_> {
     /// The whole state of a key, including undrained changes; `None` if the key has no state.
-    /// Causally stable incarnations are left out, because other members may have dropped them and
+    /// Causally stable generations are left out, because other members may have dropped them and
     /// created them again.
     pub fn get(self, db: u16, name: &[u8]) -> Option<Key> {
         self.for_peers(db, name, Entry::to_full_key)
@@ -75,7 +75,7 @@ impl States<'_> {
     }
 }
 
-/// Returns the state that `state_of` takes from an entry, without causally stable incarnations.
+/// Returns the state that `state_of` takes from an entry, without causally stable generations.
 pub(super) fn without_stable(
     shard: &Shard,
     key: KeyRef<'_>,
@@ -84,8 +84,8 @@ pub(super) fn without_stable(
 ) -> Option<Key> {
     let mut state = state_of(shard.find(key.hash, key.name)?);
     let stable = shard.stable_deadlines_of(key.hash, me);
-    state.drop_incarnations(|incarnation| is_stable(&stable, incarnation));
-    (!state.incarnations().is_empty()).then_some(state)
+    state.drop_generations(|generation| is_stable(&stable, generation));
+    (!state.generations().is_empty()).then_some(state)
 }
 
 /// Reads the states of the keys that a scope holds.
@@ -104,7 +104,7 @@ impl ScopeStates<'_, '_> {
         })
     }
 
-    /// The whole state of a key, including causally stable incarnations, for COUNTER.INFO; `None`
+    /// The whole state of a key, including causally stable generations, for COUNTER.INFO; `None`
     /// if the key has no state.
     pub fn whole(self, key: KeyRef<'_>) -> Option<Key> {
         let me = self.keys.keyspace.me();

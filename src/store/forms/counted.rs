@@ -80,7 +80,7 @@ impl Form for Counted {
 
 /// The key's visible value, if it is an integer and this replica has a live cell in the counter.
 pub(crate) fn countable(key: &Key, me: Replica, now_ms: u64) -> Option<i64> {
-    let newest = key.newest().filter(|incarnation| !incarnation.is_past(now_ms))?;
+    let newest = key.newest().filter(|generation| !generation.is_past(now_ms))?;
     newest.counter().cell(me).filter(|cell| !cell.is_reset())?;
     match key.string(now_ms)? {
         // A value at either bound may hide a sum beyond 64 bits, which an atomic counter cannot

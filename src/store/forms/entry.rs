@@ -221,10 +221,10 @@ impl Entry {
         self.expires_at_ms() <= now_ms && self.is_compact()
     }
 
-    /// Whether the key, or one of its incarnations, has expired since the entry was last purged.
+    /// Whether the key, or one of its generations, has expired since the entry was last purged.
     pub(crate) fn has_just_expired(&self, now_ms: u64) -> bool {
         let Some(key) = self.key() else { return self.is_past(now_ms) };
-        let mut deadlines = key.incarnations().iter().filter_map(|it| it.deadline().at_ms());
+        let mut deadlines = key.generations().iter().filter_map(|it| it.deadline().at_ms());
         deadlines.any(|at_ms| (self.first_expiry_ms()..=now_ms).contains(&at_ms))
     }
 

@@ -109,7 +109,7 @@ impl Entry {
         now_ms: u64,
     ) -> Option<bool> {
         let (theirs, ends) =
-            (theirs.only_incarnation().filter(|it| it.id() == self.id())?, self.deadline(me));
+            (theirs.only_generation().filter(|it| it.id() == self.id())?, self.deadline(me));
         let has_new_deadline = ![DeadlineRegister::default(), ends].contains(theirs.deadline());
         if has_new_deadline || self.is_past(now_ms) || *theirs.counter() != Counter::default() {
             return None;

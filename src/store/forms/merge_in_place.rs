@@ -13,7 +13,7 @@ use super::{EXPIRED, VISIBLE};
 use headcount_base::derived_key::Derived;
 use headcount_base::{Replica, Tag};
 use headcount_crdt::{
-    Compact, Count, Deadline, DeadlineRegister, DecodedState, Field, Incarnation, MembersDelta,
+    Compact, Count, Deadline, DeadlineRegister, DecodedState, Field, Generation, MembersDelta,
     Merged, Plain, Tombstones,
 };
 
@@ -45,7 +45,7 @@ impl Entry {
                 }
                 return self.merge_members(deadline, delta, context);
             }
-            DecodedState::Key(key) => self.merge_renewal(key.only_incarnation()?, context)?,
+            DecodedState::Key(key) => self.merge_renewal(key.only_generation()?, context)?,
             _ => return None,
         };
         Some(Merged { is_contiguous: true, has_changed, needs_forwarding: false })
@@ -171,7 +171,7 @@ impl Entry {
     }
 
     /// Merges a new deadline of a string that the entry has, without copying the string.
-    fn merge_renewal(&mut self, theirs: &Incarnation, context: &MergeContext) -> Option<bool> {
+    fn merge_renewal(&mut self, theirs: &Generation, context: &MergeContext) -> Option<bool> {
         let mine = self.plain(context.me).filter(|mine| mine.id == theirs.id())?;
         theirs.omitted_string().filter(|stamp| *stamp <= mine.created)?;
         let mut deadline = mine.deadline;

@@ -10,7 +10,7 @@
 //!
 //! All but these last two are *compact* forms. `smallest_form` chooses the form, and `whole_key`
 //! converts between a form and the whole state. `merge_in_place` merges without that conversion.
-//! `superseded` holds expired incarnations apart from the state.
+//! `superseded` holds expired generations apart from the state.
 
 mod access_error;
 mod atomic_counter;

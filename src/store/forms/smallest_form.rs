@@ -79,12 +79,12 @@ impl Compacted {
     /// Converts a key to its compact form, if it has one. In that case its collections are moved
     /// out.
     pub(crate) fn of_key(key: &mut Key, me: Replica) -> Option<Compacted> {
-        let incarnation = key.only_incarnation()?;
-        let id = CompactId::of(incarnation.id())?;
-        let (deadline, counter) = (*incarnation.deadline(), incarnation.counter());
-        if *incarnation.collections() != Collections::default() {
+        let generation = key.only_generation()?;
+        let id = CompactId::of(generation.id())?;
+        let (deadline, counter) = (*generation.deadline(), generation.counter());
+        if *generation.collections() != Collections::default() {
             named_deadline_writer(&deadline, me).filter(|_| *counter == Counter::default())?;
-            let kind = incarnation.collections().only()?.kind();
+            let kind = generation.collections().only()?.kind();
             let state = State::of_members(kind, key.take_collections())?;
             return Compacted::of_several(state, id, deadline, me);
         }
@@ -94,7 +94,7 @@ impl Compacted {
         if let Some(state) = of_one {
             return Compacted::of_one(state, writer, id, deadline, me);
         }
-        if let Some(count) = Count::of(incarnation.id(), deadline, counter) {
+        if let Some(count) = Count::of(generation.id(), deadline, counter) {
             return Compacted::of_count(&count, me);
         }
         let number = PackedNumber::of(counter, me).map(State::Packed);

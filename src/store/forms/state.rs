@@ -36,7 +36,7 @@ pub(crate) trait StoredType: Value {
 macro_rules! state {
     ($($(#[$only:meta])* $field:ident: $value:ty = $kind:ident, $name:literal;)*) => {
         /// The state of a key, in one of the forms. All but the last two are compact: they can hold
-        /// only one incarnation.
+        /// only one generation.
         #[derive(Debug)]
         pub(crate) enum State {
             Rising { counter: RisingCounter, created: ShortStamp },

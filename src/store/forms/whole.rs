@@ -9,7 +9,7 @@ use headcount_crdt::{Key, Kind, LocalContribution};
 #[derive(Debug)]
 pub(crate) struct Whole {
     pub(crate) key: Key,
-    /// The earliest time at which one of the key's incarnations or members expires.
+    /// The earliest time at which one of the key's generations or members expires.
     pub(crate) first_expiry_ms: u64,
     /// The cardinality, if the key is a HyperLogLog. Each change of the key makes a new `Whole`.
     pub(crate) cardinality: CachedCardinality,
@@ -24,7 +24,7 @@ impl Whole {
 
     /// Updates [`Whole::tombstones`].
     pub(crate) fn mark_tombstones(&mut self, now_ms: u64) {
-        self.tombstones = match self.key.incarnations().is_empty() {
+        self.tombstones = match self.key.generations().is_empty() {
             // Nothing is left, and the entry only waits to be collected.
             true => 1,
             false => self.key.tombstones_hash(now_ms),

@@ -15,10 +15,10 @@ use headcount_crdt::{
 };
 
 impl State {
-    /// The collections, each with the id of its incarnation. That of a compact form is `id`.
+    /// The collections, each with the id of its generation. That of a compact form is `id`.
     pub(super) fn collections(&self, id: Tag) -> impl Iterator<Item = (Tag, &dyn Members)> {
-        let incarnations = self.as_whole().into_iter().flat_map(|whole| whole.key.incarnations());
-        let of_key = incarnations
+        let generations = self.as_whole().into_iter().flat_map(|whole| whole.key.generations());
+        let of_key = generations
             .flat_map(|it| it.collections().each().map(|(_, members)| (it.id(), members as _)));
         of_key.chain(self.members().map(|members| (id, members)))
     }
@@ -54,12 +54,12 @@ impl State {
 }
 
 impl Entry {
-    /// The state of the key, without the incarnations that were set aside.
+    /// The state of the key, without the generations that were set aside.
     pub(crate) fn to_key(&self, me: Replica) -> Key {
         self.state.to_key(&self.context(me), self.id(), self.deadline(me))
     }
 
-    /// The state of the key with all its incarnations, as it is saved and sent to peers.
+    /// The state of the key with all its generations, as it is saved and sent to peers.
     pub(crate) fn to_full_key(&self, me: Replica) -> Key {
         self.with_superseded(self.to_key(me))
     }
@@ -169,7 +169,7 @@ impl Entry {
     pub(crate) fn part(&self, delta: &Key, me: Replica) -> Key {
         let mut part = match (self.state.members(), &*self.state) {
             (Some(members), _) => {
-                let same = delta.incarnations().iter().find(|delta| delta.id() == self.id());
+                let same = delta.generations().iter().find(|delta| delta.id() == self.id());
                 let part = same.map(|delta| members.part(delta.collections()));
                 part.map_or_else(Key::default, |part| self.key_of(me, part))
             }

@@ -4,7 +4,7 @@ use super::author::{Author, Notice};
 use super::keys::Keys;
 use crate::forms::Entry;
 use crate::key::KeyRef;
-use crate::table::{Keyspace, NotedKey, Recording, RemovalMarker};
+use crate::table::{Keyspace, NotedKey, Recording, RemovalProver};
 use headcount_crdt::Kind;
 
 /// What has to be remembered from before a write, until [`WriteHooks::finish`]: the key if the
@@ -103,11 +103,11 @@ impl Keys<'_> {
             let lock = self.keyspace.lock_of(key);
             self.history().write_sums(lock);
         }
-        if let Some(marker) = RemovalMarker::of(self.keyspace, &key)
+        if let Some(prover) = RemovalProver::of(self.keyspace, &key)
             && !self.needs_no_tombstones()
             && matches!(self.kind(key), Ok(Some(Kind::List | Kind::SortedSet)))
         {
-            marker.mark(None, self.now_ms);
+            prover.note(None, self.now_ms);
         }
     }
 }

@@ -99,7 +99,7 @@ impl Keyspace {
         has_tombstones
     }
 
-    /// Sets aside the superseded incarnations of the entry at a position in its shard, unless the
+    /// Sets aside the superseded generations of the entry at a position in its shard, unless the
     /// next drain may need them.
     pub(crate) fn set_aside_superseded(&self, db: u16, shard: &mut Shard, position: usize) {
         let Some(entry) = shard.at_mut(position) else { return };
@@ -145,12 +145,12 @@ impl Keyspace {
 
 impl Entry {
     /// The latest deadline that had passed at the last [`Keyspace::account`]. Returns `None` unless
-    /// the entry is drained and has several incarnations.
+    /// the entry is drained and has several generations.
     fn last_accounted_expiry_ms(&self) -> Option<u64> {
         let whole =
             self.state.as_whole().filter(|it| it.tombstones != 0 && !self.flags.has(DIRTY))?;
-        let incarnations = Some(whole.key.incarnations()).filter(|all| all.len() > 1)?;
-        let deadlines = incarnations.iter().filter_map(|it| it.deadline().at_ms());
+        let generations = Some(whole.key.generations()).filter(|all| all.len() > 1)?;
+        let deadlines = generations.iter().filter_map(|it| it.deadline().at_ms());
         deadlines.filter(|at_ms| *at_ms < whole.first_expiry_ms).max()
     }
 

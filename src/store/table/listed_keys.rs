@@ -9,7 +9,7 @@ use xxhash_rust::xxh3::xxh3_64;
 /// Maximum number of keys in a chunk.
 pub const CHUNK_KEYS: usize = 1_024;
 
-/// A key that gained tombstones in a GC cycle. One with several expired incarnations is listed once
+/// A key that gained tombstones in a GC cycle. One with several expired generations is listed once
 /// for each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(C, packed(2))]
@@ -41,7 +41,7 @@ impl ListedKey {
         ListedKey { check: ((xxh3_64(&digest.to_le_bytes()) as u32) << 1).max(2), ..self }
     }
 
-    /// Whether the key is listed for an expired incarnation.
+    /// Whether the key is listed for an expired generation.
     pub fn has_expired(&self) -> bool {
         self.check & 1 == 1
     }

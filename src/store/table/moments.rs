@@ -68,7 +68,7 @@ impl Moment {
         entry.seen(self.me, self.now_ms)?;
         let stable = shard.stable_deadlines_of(hash_name(&entry.name), self.me);
         let mut state = entry.to_full_key(self.me);
-        state.drop_incarnations(|it| it.is_past(self.now_ms) && it.deadline().is_among(&stable));
+        state.drop_generations(|it| it.is_past(self.now_ms) && it.deadline().is_among(&stable));
         if entry.first_expiry_ms() <= self.now_ms {
             state.purge_expired(self.now_ms, Tombstones::KEEP);
         }

@@ -14,11 +14,11 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// How long after a blocking pop its elements can be returned.
 pub const POP_RECORD_MS: u64 = 3_600_000;
-/// How long a tenure's marks are needed: until the records of earlier tenures have expired.
-pub(crate) const MARKS_MS: u64 = 2 * POP_RECORD_MS;
-/// After so many elements a tenure marks whole keys, and after so many keys all of them at once.
-const MARKS_MAX: usize = 100_000;
-/// The fingerprint of a mark that covers all keys.
+/// How long a tenure's proofs are needed: until the records of earlier tenures have expired.
+pub(crate) const PROOFS_MS: u64 = 2 * POP_RECORD_MS;
+/// After so many elements a tenure's proofs cover whole keys, and after so many keys all keys.
+const PROOFS_MAX: usize = 100_000;
+/// The fingerprint of a proof that covers all keys.
 const ALL_KEYS: u64 = 0;
 
 /// An element of a list or a member of a sorted set that a client was to get.
@@ -44,9 +44,9 @@ pub enum PopSource {
 
 /// Says that a tenure has removed an element which an earlier one may have popped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct RemovalMark {
+pub(crate) struct RemovalProof {
     pub(crate) tenure: Stamp,
-    /// One of the element's [`mark_fingerprints`].
+    /// One of the element's [`proof_fingerprints`].
     pub(crate) fingerprint: u64,
 }
 
@@ -58,63 +58,63 @@ pub(crate) struct PoppedElements {
     last_ms: AtomicU64,
     /// The encoded elements by the tickets of their pops.
     records: Mutex<BTreeMap<u64, Vec<u8>>>,
-    marks: Mutex<Marks>,
+    proofs: Mutex<Proofs>,
 }
 
 #[derive(Default)]
-struct Marks {
-    waiting: BTreeSet<RemovalMark>,
-    /// The last tenure that has made a mark, the number of its elements, and its keys.
+struct Proofs {
+    waiting: BTreeSet<RemovalProof>,
+    /// The last tenure that has made a proof, the number of its elements, and its keys.
     tenure: Stamp,
     elements: usize,
     keys: BTreeSet<u64>,
 }
 
-/// Marks what a command removes from one key.
+/// Notes a proof of what a command removes from one key.
 #[derive(Clone, Copy)]
-pub(crate) struct RemovalMarker<'a> {
+pub(crate) struct RemovalProver<'a> {
     popped: &'a PoppedElements,
     key: &'a KeyRef<'a>,
     pub(crate) tenure: Stamp,
 }
 
 /// The fingerprints of an element, of its key, and of all keys. They are stored, and sent to peers.
-pub(crate) fn mark_fingerprints(db: u16, key: &[u8], element: &[u8]) -> [u64; 3] {
+pub(crate) fn proof_fingerprints(db: u16, key: &[u8], element: &[u8]) -> [u64; 3] {
     let of_key = xxh3_64_with_seed(key, db.into());
     [xxh3_64_with_seed(element, of_key), of_key, ALL_KEYS]
 }
 
-impl<'a> RemovalMarker<'a> {
-    /// Returns a marker if this node serves the key, and may lack pops of an earlier primary.
+impl<'a> RemovalProver<'a> {
+    /// Returns `None` unless this node serves the key, and may lack pops of an earlier primary.
     #[inline]
-    pub(crate) fn of(keyspace: &'a Keyspace, key: &'a KeyRef<'a>) -> Option<RemovalMarker<'a>> {
+    pub(crate) fn of(keyspace: &'a Keyspace, key: &'a KeyRef<'a>) -> Option<RemovalProver<'a>> {
         let tenure =
             keyspace.quorum_keys.tenure_of(key.name).filter(|it| it.is_in_doubt)?.first_stamp;
-        let is_needed = keyspace.last_stamp().ms() < tenure.ms() + MARKS_MS;
-        is_needed.then_some(RemovalMarker { popped: &keyspace.popped, key, tenure })
+        let is_needed = keyspace.last_stamp().ms() < tenure.ms() + PROOFS_MS;
+        is_needed.then_some(RemovalProver { popped: &keyspace.popped, key, tenure })
     }
 
-    /// Marks an element, or the whole key, while that is locked.
+    /// Notes the removal of an element, or of the whole key, while the key is locked.
     #[cold]
-    pub(crate) fn mark(&self, element: Option<&[u8]>, now_ms: u64) {
-        let RemovalMarker { popped, key, tenure } = *self;
+    pub(crate) fn note(&self, element: Option<&[u8]>, now_ms: u64) {
+        let RemovalProver { popped, key, tenure } = *self;
         let [of_element, of_key, of_all] =
-            mark_fingerprints(key.db, key.name, element.unwrap_or(b""));
-        let marks = &mut *popped.marks.lock();
-        if std::mem::replace(&mut marks.tenure, tenure) != tenure {
-            (marks.elements, marks.keys) = Default::default();
+            proof_fingerprints(key.db, key.name, element.unwrap_or(b""));
+        let proofs = &mut *popped.proofs.lock();
+        if std::mem::replace(&mut proofs.tenure, tenure) != tenure {
+            (proofs.elements, proofs.keys) = Default::default();
         }
-        let fingerprint = if element.is_some() && marks.elements < MARKS_MAX {
-            marks.elements += 1;
+        let fingerprint = if element.is_some() && proofs.elements < PROOFS_MAX {
+            proofs.elements += 1;
             of_element
-        } else if marks.keys.len() > MARKS_MAX || !marks.keys.insert(of_key) {
+        } else if proofs.keys.len() > PROOFS_MAX || !proofs.keys.insert(of_key) {
             return;
-        } else if marks.keys.len() > MARKS_MAX {
+        } else if proofs.keys.len() > PROOFS_MAX {
             of_all
         } else {
             of_key
         };
-        marks.waiting.insert(RemovalMark { tenure, fingerprint });
+        proofs.waiting.insert(RemovalProof { tenure, fingerprint });
         popped.note_change(now_ms);
     }
 }
@@ -191,8 +191,8 @@ impl PoppedElements {
         std::mem::take(&mut self.records.lock())
     }
 
-    pub(crate) fn take_marks(&self) -> BTreeSet<RemovalMark> {
-        std::mem::take(&mut self.marks.lock().waiting)
+    pub(crate) fn take_proofs(&self) -> BTreeSet<RemovalProof> {
+        std::mem::take(&mut self.proofs.lock().waiting)
     }
 
     /// Appends the `later` record to the `earlier` one. Returns false unless both are still here.

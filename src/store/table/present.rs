@@ -6,7 +6,7 @@ use headcount_base::is_planted;
 use headcount_crdt::{Field, Kind, MembersView, Score};
 use smallvec::SmallVec;
 
-/// The visible members of a key whose type has events. It has a part for each incarnation, because
+/// The visible members of a key whose type has events. It has a part for each generation, because
 /// joining those would take time for each member.
 #[derive(Default)]
 pub(crate) struct Present<'a>(SmallVec<[Part<'a>; 1]>);

@@ -2,7 +2,7 @@
 //! rules, the changes that it has yet to look at, and the memory that is left.
 
 use super::recording_memory::{Allowance, RecordingMemory};
-use super::trim_marks::TrimMarks;
+use super::trim_horizons::TrimHorizons;
 use crate::key::{KeyRef, is_hidden};
 use crossbeam::atomic::AtomicCell;
 use crossbeam::utils::CachePadded;
@@ -41,7 +41,7 @@ pub struct Recording {
     limit_bytes: AtomicU64,
     /// The longest time for which ONCE remembers a token.
     token_retention_ms: AtomicU64,
-    pub(crate) trim_marks: TrimMarks,
+    pub(crate) trim_horizons: TrimHorizons,
     events_bytes: CachePadded<AtomicU64>,
     history_bytes: CachePadded<AtomicU64>,
     changes: CachePadded<Mutex<NotedChanges>>,

@@ -162,7 +162,7 @@ impl Shard {
         self.dirty.lock().len() as u64
     }
 
-    /// The deadlines of a key's incarnations whose expiry is causally stable (known to all nodes).
+    /// The deadlines of a key's generations whose expiry is causally stable (known to all nodes).
     #[inline]
     pub(crate) fn stable_deadlines_of(&self, hash: u64, me: Replica) -> SmallVec<[Tag; 1]> {
         if self.stable_deadlines.is_empty() {
@@ -179,14 +179,14 @@ impl Shard {
             (entries.flat_map(|it| it.expired_deadlines(me, now_ms)), BTreeSet::new());
         let stable =
             expired.filter(|tag| self.stable_deadlines.contains(hash, *tag) && found.insert(*tag));
-        // The search usually ends before the incarnations that wait for absent members.
+        // The search usually ends before the generations that wait for absent members.
         let mut stable: SmallVec<[Tag; 1]> =
             stable.take(self.stable_deadlines.count(hash)).collect();
         stable.sort_unstable();
         stable
     }
 
-    /// Drops those of a key's causally stable deadlines whose incarnations are gone, or have not
+    /// Drops those of a key's causally stable deadlines whose generations are gone, or have not
     /// expired at `now_ms`.
     pub(crate) fn retain_stable_deadlines(&mut self, key: KeyRef<'_>, me: Replica, now_ms: u64) {
         if self.stable_deadlines.count(key.hash) > 0 {

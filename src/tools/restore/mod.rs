@@ -3,7 +3,7 @@
 mod groups;
 mod libraries;
 mod linearizable;
-mod marks;
+mod receipts;
 mod summary;
 mod tokens;
 
@@ -24,7 +24,7 @@ use headcount_node::clock::unix_ms;
 use headcount_replication::Payload;
 use headcount_resp::{ErrorCode, KnownError};
 use linearizable::LinearizableRestore;
-use marks::{Marks, Way};
+use receipts::{Receipts, Way};
 use summary::{DELETED, RestoreSummary};
 
 /// Time after which retries are given up, because the server's peers seem to be unreachable.
@@ -63,8 +63,8 @@ pub fn restore(options: &RestoreOptions) -> Result<(), BackupError> {
     let argument_bytes_max = longest_argument(&mut client)?;
     let groups = TargetGroups::look_up(&mut client, &options.groups)?;
     let mut reader = BackupReader::open(&input.name, io::BufReader::new(&input.file))?;
-    let marks = Marks::of(&reader.header(), options);
-    let is_lost = is_lost(&mut client, options, &groups, &marks)?;
+    let receipts = Receipts::of(&reader.header(), options);
+    let is_lost = is_lost(&mut client, options, &groups, &receipts)?;
     let mut restore = Restore {
         client,
         is_new: options.new,
@@ -81,10 +81,10 @@ pub fn restore(options: &RestoreOptions) -> Result<(), BackupError> {
         linearizable: LinearizableRestore::new(reader.header().number, options.new),
     };
     let (begun, mut progress) = (Instant::now(), ProgressMeter::begin(input.bytes));
-    let mut needs_mark = options.new;
+    let mut needs_receipt = options.new;
     let read = reader.each(|key, offset| {
-        if std::mem::take(&mut needs_mark) {
-            marks.set(&mut restore.client)?;
+        if std::mem::take(&mut needs_receipt) {
+            receipts.set(&mut restore.client)?;
         }
         progress.show(offset, restore.summary.restored());
         restore.entry(key)
@@ -109,7 +109,7 @@ pub fn restore(options: &RestoreOptions) -> Result<(), BackupError> {
         }
         Ok(()) => {
             restore.check_effect(describe_origin(&reader.header()))?;
-            marks.set(&mut restore.client)
+            receipts.set(&mut restore.client)
         }
     }
 }
@@ -120,15 +120,15 @@ fn is_lost(
     client: &mut Client,
     options: &RestoreOptions,
     groups: &TargetGroups,
-    marks: &Marks<'_>,
+    receipts: &Receipts<'_>,
 ) -> Result<bool, BackupError> {
     if options.new || groups.are_lost() {
         return Ok(groups.are_lost());
     }
-    if !groups.has_loss() && marks.has(client, Way::Overwritten)? {
+    if !groups.has_loss() && receipts.has(client, Way::Overwritten)? {
         return Err(BackupError::Overwritten);
     }
-    let is_repeated = options.lost && marks.has(client, Way::Merged)?;
+    let is_repeated = options.lost && receipts.has(client, Way::Merged)?;
     if is_repeated {
         writeln!(io::stderr(), "--lost is ignored, because this backup was restored here before")
             .ok();

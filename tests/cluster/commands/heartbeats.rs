@@ -148,8 +148,8 @@ fn a_deadline_needs_no_messages() {
     tell(&mut cluster.connect(0), &["INCR session"]);
     let questions = [("EXISTS session", session), ("SISMEMBER online ann", member)];
     all_end_exactly(&cluster, &questions);
-    // The earlier increment went to the incarnation that has expired. This one starts a new
-    // incarnation.
+    // The earlier increment went to the generation that has expired. This one starts a new
+    // generation.
     assert_eq!(ask::<i64>(&mut cluster.connect(0), "INCR session"), 1);
     cluster.heal().converge();
     for node in 0..3 {

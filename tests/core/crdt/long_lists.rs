@@ -168,7 +168,7 @@ impl<L: Held> Lists<L> {
         });
         assert_eq!(digest, self.full.digest());
         let key = Decoder::new(&bytes).expect("a batch").key().expect("a delta");
-        let part = key.incarnations()[0].members::<ListElement>().expect("a list");
+        let part = key.generations()[0].members::<ListElement>().expect("a list");
         assert!(self.replayed_in_full.merge(part, Tombstones::KEEP));
         assert_eq!(self.replayed.merge_additions(part, Tombstones::KEEP), Some(true));
     }

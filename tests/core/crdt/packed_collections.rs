@@ -255,7 +255,7 @@ fn logged<V: Value>(compact: &mut Compact<V>) -> Collection<V> {
     compact.finish_delta();
     let bytes = out.finish();
     let key = Decoder::new(&bytes).expect("a batch").key().expect("a delta");
-    key.incarnations()[0].members::<V>().expect("members").clone()
+    key.generations()[0].members::<V>().expect("members").clone()
 }
 
 /// Removes and adds members. The log records the removal of a member or of the key wherever the

@@ -160,22 +160,22 @@ fn forwarding_ends_when_nodes_no_longer_share_keys() {
 }
 
 #[test]
-fn the_marks_of_a_shared_counter_take_no_more_bytes_on_nine_nodes_than_on_three() {
+fn the_ties_of_a_shared_counter_take_no_more_bytes_on_nine_nodes_than_on_three() {
     let [few, many] = [3, 9].map(|nodes| {
-        let (mut mesh, mut marks) = (start(&vec!["main"; nodes], 1 << 20), Vec::new());
+        let (mut mesh, mut ties) = (start(&vec!["main"; nodes], 1 << 20), Vec::new());
         for (turn, ms) in (BEGUN_MS..BEGUN_MS + 300).step_by(5).enumerate() {
             for (at, node) in mesh.nodes.iter().enumerate() {
                 let name = ((turn + at) % nodes) as u8;
                 count_with_token(node, &[name], |keys, key, _| keys.add(key, 1).is_ok(), ms);
             }
-            marks.extend(mesh.step_and_list(ms).iter().filter_map(|sent| match sent.message()? {
+            ties.extend(mesh.step_and_list(ms).iter().filter_map(|sent| match sent.message()? {
                 ControlMessage::Gossip(it) => {
-                    matches!(Packet::read(&it), Packet::Marks(_)).then_some(it.len())
+                    matches!(Packet::read(&it), Packet::Ties(_)).then_some(it.len())
                 }
                 _ => None,
             }));
         }
-        marks.iter().sum::<usize>() / marks.len()
+        ties.iter().sum::<usize>() / ties.len()
     });
     assert!(many <= few, "{few} bytes with 3 nodes, {many} with 9");
 }

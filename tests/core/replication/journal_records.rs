@@ -79,7 +79,7 @@ fn write(keyspace: &Keyspace, ms: u64) {
 }
 
 /// Returns the records that a node writes while it runs.
-fn incarnation(keyspace: &Keyspace) -> Vec<Record> {
+fn generation(keyspace: &Keyspace) -> Vec<Record> {
     let mut engine = ReplicationEngine::new(settings(), 1, at(0));
     engine.logs.keep_journal();
     let mut records = Vec::new();
@@ -102,8 +102,8 @@ fn incarnation(keyspace: &Keyspace) -> Vec<Record> {
 /// Returns records of all kinds as nodes write them.
 fn written() -> Vec<Record> {
     let keyspace = |history| Keyspace::new(4, Replica { node: 1, epoch: 1 }, history, NOW_MS);
-    let mut records = incarnation(&keyspace(ChangeHistory::Replicated));
-    records.extend(incarnation(&keyspace(ChangeHistory::Logged)));
+    let mut records = generation(&keyspace(ChangeHistory::Replicated));
+    records.extend(generation(&keyspace(ChangeHistory::Logged)));
     // Each batch of the node itself is also turned into one that came from a peer.
     let own = |(kind, _): &&Record| kind & !COMPRESSED == BATCH | OWN;
     let of_peer =
@@ -218,8 +218,8 @@ fn what_was_written_is_of_all_kinds_and_is_taken() {
 fn lives_in_a_database_that_is_not_there_are_refused() {
     let tag = (Stamp::at_ms(NOW_MS), Replica { node: 1, epoch: 1 });
     for (db, is_taken) in [(DATABASES - 1, true), (DATABASES, false)] {
-        let incarnations = (NOW_MS, vec![(db, b"key".to_vec(), vec![tag])]);
-        let payload = postcard::to_stdvec(&incarnations).expect("plain");
+        let generations = (NOW_MS, vec![(db, b"key".to_vec(), vec![tag])]);
+        let payload = postcard::to_stdvec(&generations).expect("plain");
         for kind in [STABLE, DROPPED] {
             let taken =
                 JournalReplay::default().apply(&empty(), kind, &payload, UnixMs::new(NOW_MS));

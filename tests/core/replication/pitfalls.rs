@@ -68,8 +68,7 @@ fn trap_2_values_never_move_between_epochs() {
         incr(&mut a, u64::from(epoch), 4i128.pow(epoch));
     }
     b.merge(&a.key);
-    let slot =
-        |key: &Key, replica| key.incarnations()[0].counter().cell(replica).map(|s| s.value());
+    let slot = |key: &Key, replica| key.generations()[0].counter().cell(replica).map(|s| s.value());
     assert_eq!(slot(&b.key, first), Some(1));
     // C deletes the key, having seen only the first epoch. Afterwards the old log is read once
     // more.
@@ -101,7 +100,7 @@ fn trap_2_a_resumed_epoch_counts_on() {
     converge(&mut [&mut a, &mut b]);
     assert_eq!(string_at(&a.key, 20).as_deref(), Some("21"));
     assert_eq!(
-        a.key.incarnations()[0].counter().cells().len(),
+        a.key.generations()[0].counter().cells().len(),
         2,
         "state does not grow with restarts"
     );
@@ -300,7 +299,7 @@ fn trap_5_a_removed_member_brings_back_no_dead() {
     }
 }
 
-/// The node whose clock is ahead starts a new incarnation, while the other one still counts in the
+/// The node whose clock is ahead starts a new generation, while the other one still counts in the
 /// old one.
 #[test]
 fn trap_6_two_clocks_see_a_deadline_pass_at_two_moments() {
@@ -328,8 +327,8 @@ fn trap_6_two_nodes_that_close_one_deadline_open_one_life() {
     incr(&mut b, 160, 16);
     converge(&mut [&mut a, &mut b]);
     assert_eq!(string_at(&a.key, 170).as_deref(), Some("20"));
-    assert_eq!(a.key.incarnations().len(), 2);
-    // A single deadline now ends the incarnation on both nodes.
+    assert_eq!(a.key.generations().len(), 2);
+    // A single deadline now ends the generation on both nodes.
     b.write(180, |key, write| key.set_deadline(write, Some(START_MS + 200)));
     a.merge(&b.key);
     assert_eq!(string_at(&a.key, 200), None);
@@ -416,7 +415,7 @@ fn trap_9_digests_leave_out_what_is_forgotten_or_past() {
         write(b"ends", Deadline::At(START_MS + 10));
         let key = KeyRef::new(1, b"goes");
         assert!(keyspace.open(key, Mode::Exclusive, START_MS).delete(key));
-        // This key expires and is counted on in a second incarnation.
+        // This key expires and is counted on in a second generation.
         write(b"again", Deadline::At(START_MS + 5));
         let key = KeyRef::new(1, b"again");
         assert_eq!(keyspace.open(key, Mode::Exclusive, START_MS + 20).add(key, 5), Ok(5));
@@ -443,7 +442,7 @@ fn trap_9_collecting_is_not_seen() {
     a.write(62, |key, write| key.remove(write, b"y"));
     let mut collected = a.key.clone();
     collected.collect_all(START_MS + 70);
-    assert_eq!(collected.incarnations().len(), 1, "the life that is past is gone");
+    assert_eq!(collected.generations().len(), 1, "the life that is past is gone");
     let members = |key: &Key| {
         let sets = key.sets(START_MS + 70);
         sets.flat_map(|set| set.iter().map(<[u8]>::to_vec)).collect::<Vec<_>>()

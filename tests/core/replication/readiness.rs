@@ -190,7 +190,7 @@ fn a_large_state_is_fetched_in_small_portions() {
     assert!(sizes.iter().all(|states| *states <= 2_048), "{sizes:?}");
 }
 
-/// Otherwise the newcomer would count in an incarnation that has expired elsewhere, and the count
+/// Otherwise the newcomer would count in a generation that has expired elsewhere, and the count
 /// would vanish with it.
 #[test]
 fn what_a_newcomer_counts_on_what_has_just_expired_counts() {

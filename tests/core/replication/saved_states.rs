@@ -152,8 +152,8 @@ fn a_newcomer_asks_for_what_was_collected_before_it_came() {
     assert_eq!(merge(&mesh.nodes[2], b"k", &payload, 12_000), STALE);
 }
 
-/// An incarnation that reaches its deadline ends without any message. Merging its saved state must
-/// not end the incarnation that was started since.
+/// A generation that reaches its deadline ends without any message. Merging its saved state must
+/// not end the generation that was started since.
 #[test]
 fn a_life_that_has_ended_does_not_end_what_was_created_again() {
     let mut mesh = Mesh::default();

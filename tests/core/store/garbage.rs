@@ -78,7 +78,7 @@ fn close(nodes: &[&Keyspace], now_ms: u64) -> Vec<(GcCycle, Vec<ListedKey>)> {
     closed
 }
 
-/// Collects a GC cycle: its tombstones and its expired incarnations.
+/// Collects a GC cycle: its tombstones and its expired generations.
 fn collect(node: &Keyspace, gc_cycle: GcCycle, keys: &[ListedKey], now_ms: u64) {
     let ended = node.collect(keys, gc_cycle, now_ms, now_ms);
     node.collector().drop_stable(&ended, now_ms);
@@ -124,7 +124,7 @@ fn collected_keys_leave_nothing_behind_and_digests_do_not_change() {
 }
 
 #[test]
-fn what_is_deleted_after_a_generation_is_not_collected_with_it() {
+fn what_is_deleted_after_a_gc_cycle_is_not_collected_with_it() {
     let a = node(1);
     edit(&a, b"set", &[b"x", b"y"], &[b"x"], MemberDeadline::Keep);
     set(&a, b"k", b"1", Deadline::Clear);
@@ -137,7 +137,7 @@ fn what_is_deleted_after_a_generation_is_not_collected_with_it() {
     collect(&a, first, &of_first, LATER_MS);
     assert_eq!(a.collector().tombstones_waiting(), 2);
     let told = a.states().get(0, b"k").expect("it is known to be deleted");
-    assert_eq!(told.incarnations()[0].counter().cells().len(), 1, "its slot too");
+    assert_eq!(told.generations()[0].counter().cells().len(), 1, "its slot too");
     assert!(
         a.states()
             .get(0, b"set")
@@ -215,16 +215,12 @@ fn a_busy_key_is_collected_too() {
     assert_eq!(add(&a, b"k", 1, START_MS), Ok(4), "not drained yet");
     collect(&a, second, &keys, START_MS);
     let told = a.states().get(0, b"k").expect("it is counted on");
-    assert_eq!(
-        told.incarnations()[0].counter().cells().len(),
-        1,
-        "b's slot is forgotten, and gone"
-    );
+    assert_eq!(told.generations()[0].counter().cells().len(), 1, "b's slot is forgotten, and gone");
     let told = a.states().get(0, b"set").expect("it has a member");
-    assert!(told.has_member_tombstones(), "of later generations");
+    assert!(told.has_member_tombstones(), "of later GC cycles");
 }
 
-/// If an incarnation expired after the GC cycle was closed, its end is not confirmed, even though
+/// If a generation expired after the GC cycle was closed, its end is not confirmed, even though
 /// other tombstones of the key are.
 #[test]
 fn an_end_that_was_not_noted_is_not_collected() {
@@ -237,14 +233,14 @@ fn an_end_that_was_not_noted_is_not_collected() {
     collect(&a, gc_cycle, &keys, LATER_MS);
     a.mark_listed(&keys, GcCycle(0), LATER_MS);
     let told = a.states().get(0, b"set").expect("its end is not confirmed");
-    assert!(told.incarnations()[0].is_past(LATER_MS));
+    assert!(told.generations()[0].is_past(LATER_MS));
     a.drain_states(LATER_MS, &mut |_| {});
     let (gc_cycle, keys) = a.close_gc_cycle(LATER_MS);
     collect(&a, gc_cycle, &keys, LATER_MS);
     assert_eq!(a.states().get(0, b"set"), None);
 }
 
-/// A has collected an expired incarnation and started a new one, while B still has the expired one.
+/// A has collected an expired generation and started a new one, while B still has the expired one.
 #[test]
 fn a_recreated_key_is_not_mistaken_for_the_expired_one() {
     for ends in [None, Some(LATER_MS + 500)] {
@@ -267,7 +263,7 @@ fn a_recreated_key_is_not_mistaken_for_the_expired_one() {
         spread(&[&a, &b], LATER_MS);
         assert_eq!(text(&b, b"k", LATER_MS).as_deref(), Some("7"));
         assert_eq!(digests(&a), digests(&b));
-        // B counts on. A no longer knows the expired incarnation, and must show the same value.
+        // B counts on. A no longer knows the expired generation, and must show the same value.
         assert_eq!(add(&b, b"k", 1, LATER_MS), Ok(8));
         spread(&[&a, &b], LATER_MS);
         assert_eq!(text(&a, b"k", LATER_MS).as_deref(), Some("8"));
@@ -278,7 +274,7 @@ fn a_recreated_key_is_not_mistaken_for_the_expired_one() {
     }
 }
 
-/// B writes to the key before it learns that A has started a new incarnation. Both writes count.
+/// B writes to the key before it learns that A has started a new generation. Both writes count.
 #[test]
 fn what_two_nodes_begin_after_an_end_counts_on_both() {
     let (a, b) = (node(1), node(2));
@@ -313,7 +309,7 @@ fn a_new_memory_has_and_tells_nothing_of_the_old_one() {
     assert_eq!(text(&b, b"k", LATER_MS).as_deref(), Some("1"));
     assert_eq!(digests(&a), digests(&b));
     let state = b.states().get(0, b"k").expect("it was told");
-    let cells = state.incarnations()[0].counter().cells();
+    let cells = state.generations()[0].counter().cells();
     assert_eq!(cells.map(|(replica, _)| replica).collect::<Vec<_>>(), [renewed]);
 }
 

@@ -58,7 +58,7 @@ fn a_delta_does_not_grow_with_the_windows_that_have_expired() {
         });
         assert_eq!(bytes[49], bytes[3], "write {nth}");
         assert_eq!(
-            mesh.nodes[0].states().get(0, key().name).expect("a state").incarnations().len(),
+            mesh.nodes[0].states().get(0, key().name).expect("a state").generations().len(),
             50
         );
     }
@@ -260,7 +260,7 @@ fn a_write_to_a_key_whose_deadline_is_delayed_ends_with_it() {
     mesh.now_ms += 20;
     assert!(open(&mesh, 1).set_deadline(key(), None));
     mesh.spread();
-    // The newest incarnation has expired, and the first one has no deadline.
+    // The newest generation has expired, and the first one has no deadline.
     expire_in(&mesh, 2, 10);
     mesh.now_ms += 20;
     assert_eq!(open(&mesh, 0).add(key(), 1), Ok(3));

@@ -220,7 +220,7 @@ fn a_long_list_comes_back_from_the_log_as_it_was() {
     assert!(bytes(&replayed) <= bytes(&node) + 200, "{}, {}", bytes(&replayed), bytes(&node));
 }
 
-/// The key was written, has expired, and was written again, so it has two incarnations.
+/// The key was written, has expired, and was written again, so it has two generations.
 #[test]
 fn a_list_keeps_its_deadline_while_its_only_element_is_replaced() {
     let store = store(ChangeHistory::Replicated);

@@ -8,9 +8,7 @@ use crate::support::commands::{Command, DATABASES, NAMES, commands};
 use crate::support::drains::Drains;
 use headcount_base::{Name, Replica, Stamp, Tag};
 use headcount_crdt::wire::{Decoder, Encoder};
-use headcount_crdt::{
-    DeadlineRegister, DecodedState, Incarnation, Key, KeyDelta, Plain, PlainCell,
-};
+use headcount_crdt::{DeadlineRegister, DecodedState, Generation, Key, KeyDelta, Plain, PlainCell};
 use headcount_store::{ChangeHistory, KeyRef, Keyspace, LoadPartition, LoadedState, Mode, Scope};
 use proptest::prelude::*;
 use proptest::sample::Index;
@@ -273,8 +271,8 @@ impl Reading {
         });
         other.drain_states(now_ms, &mut |drained| {
             let mut state = drained.state.clone();
-            state.drop_incarnations(Incarnation::reports_nothing);
-            if !state.incarnations().is_empty() {
+            state.drop_generations(Generation::reports_nothing);
+            if !state.generations().is_empty() {
                 expected.push((drained.db, drained.name.to_vec(), state));
             }
         });

@@ -55,12 +55,12 @@ impl Mesh {
     }
 
     /// Drains a node, and counts the members of its sets.
-    fn drain_marks(&self, node: usize) -> usize {
-        let mut marks = 0;
+    fn drain_proofs(&self, node: usize) -> usize {
+        let mut proofs = 0;
         self.nodes[node].drain_states(self.now_ms, &mut |it| {
-            marks += it.state.members::<()>(self.now_ms).map(|set| set.len()).sum::<usize>();
+            proofs += it.state.members::<()>(self.now_ms).map(|set| set.len()).sum::<usize>();
         });
-        marks
+        proofs
     }
 
     fn listed_jobs(&self, node: usize) -> String {
@@ -161,7 +161,7 @@ fn a_record_ends_with_its_delivery_or_after_an_hour() {
 }
 
 #[test]
-fn the_marks_of_a_long_backlog_are_bounded_and_return_nothing_twice() {
+fn the_proofs_of_a_long_backlog_are_bounded_and_return_nothing_twice() {
     const JOBS: usize = 150_000;
     let mut mesh = Mesh::with_jobs(|keys| {
         let push = |list: &mut ListEdit<'_>| (0..JOBS).for_each(|_| list.push(End::Right, b"x"));
@@ -170,14 +170,14 @@ fn the_marks_of_a_long_backlog_are_bounded_and_return_nothing_twice() {
     mesh.pop_jobs(0, End::Right, 1, Some(TICKET));
     mesh.begin_tenure(1);
     mesh.pop_jobs(1, End::Left, JOBS, None);
-    assert!((1..JOBS * 3 / 4).contains(&mesh.drain_marks(1)));
+    assert!((1..JOBS * 3 / 4).contains(&mesh.drain_proofs(1)));
     mesh.drain(0);
     mesh.deliver(0, 1, usize::MAX);
     assert_eq!(mesh.returned(1), "");
 }
 
 #[test]
-fn the_marks_of_many_keys_are_bounded_and_return_nothing_twice() {
+fn the_proofs_of_many_keys_are_bounded_and_return_nothing_twice() {
     const KEYS: usize = 130_000;
     let mut mesh = Mesh::with_jobs(five);
     mesh.pop_jobs(0, End::Left, 1, Some(TICKET));
@@ -191,7 +191,7 @@ fn the_marks_of_many_keys_are_bounded_and_return_nothing_twice() {
         );
         assert!(keys.delete(key));
     }
-    assert!((1..KEYS * 9 / 10).contains(&mesh.drain_marks(1)));
+    assert!((1..KEYS * 9 / 10).contains(&mesh.drain_proofs(1)));
     mesh.drain(0);
     mesh.deliver(0, 1, usize::MAX);
     assert_eq!(mesh.returned(1), "");

@@ -202,7 +202,7 @@ fn only_a_batch_with_a_new_deadline_repeats_the_counts_of_other_nodes() {
         steps.iter().for_each(|step| world.run(step));
         let mut cells = 0;
         world.mesh.nodes[1].drain_states(world.mesh.now_ms, &mut |drained| {
-            cells += drained.state.only_incarnation().map_or(0, |it| it.counter().cells().len());
+            cells += drained.state.only_generation().map_or(0, |it| it.counter().cells().len());
         });
         assert_eq!(cells, expected, "{steps:?}");
     }
@@ -216,7 +216,7 @@ fn a_batch_has_the_count_of_its_node_alone() {
         let (now_ms, mut sent) = (world.mesh.now_ms, Vec::new());
         let minute = format!("n{}", now_ms / MINUTE_MS).into_bytes();
         world.mesh.nodes[1].drain_states(now_ms, &mut |drained| {
-            let only = drained.state.only_incarnation().expect("one incarnation");
+            let only = drained.state.only_generation().expect("one generation");
             let field = only.members::<Field>().and_then(|hash| hash.get(&minute));
             let counter = field.map_or_else(|| only.counter().clone(), |it| it.to_counter());
             let cells: Vec<_> = counter.cells().map(|(by, cell)| (by.node, cell.added())).collect();

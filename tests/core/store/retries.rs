@@ -426,7 +426,7 @@ fn any_number_of_duplicate_increments_takes_one_cell() {
     world.spread();
     assert_eq!([0, 1, 2].map(|node| world.value(node)), [600; NODES]);
     let state = world.mesh.nodes[2].states().get(0, key().name).expect("a key");
-    assert_eq!(state.incarnations()[0].counter().cells().len(), 3);
+    assert_eq!(state.generations()[0].counter().cells().len(), 3);
 }
 
 /// The records of repeated counts expire, and later ones must not replace their sum.

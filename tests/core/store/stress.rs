@@ -108,7 +108,7 @@ fn steps_up_and_down_can_be_put_in_an_order() {
     let state =
         keyspace.open(key, Mode::Exclusive, START_MS).states().whole(key).expect("it is there");
     let slot =
-        state.incarnations()[0].counter().cells().next().expect("this replica's cell").1.clone();
+        state.generations()[0].counter().cells().next().expect("this replica's cell").1.clone();
     assert_eq!(slot.value(), i128::from(last));
     assert_eq!(slot.added() + slot.subtracted(), 20_000 * THREADS as u128);
 }

@@ -9,7 +9,7 @@ pub trait Collecting {
 
     fn close_gc_cycle(&self, now_ms: u64) -> (GcCycle, Vec<ListedKey>);
 
-    /// Returns the keys with expired incarnations.
+    /// Returns the keys with expired generations.
     fn collect(
         &self,
         keys: &[ListedKey],

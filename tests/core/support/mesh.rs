@@ -5,7 +5,7 @@ use crate::support::commands::DATABASES;
 use crate::support::drains::Drains;
 use headcount_base::{KEY_SLOTS, Name, Replica, Stamp, Tag, key_slot};
 use headcount_crdt::wire::{Decoder, Encoder};
-use headcount_crdt::{HeldAmounts, Incarnation, Key, Tombstones, Write};
+use headcount_crdt::{Generation, HeldAmounts, Key, Tombstones, Write};
 use headcount_store::{ChangeHistory, KeyRef, Keyspace, Mode, Readers, Repair, Scope, SlotSet};
 use proptest::prelude::*;
 use std::collections::{BTreeMap, VecDeque};
@@ -51,8 +51,8 @@ impl Mesh {
             if from != to && !merge(&self.nodes[to], KeyRef::new(db, &name), &state, self.now_ms) {
                 // A node that has collected a set no longer knows what it had seen of it, and
                 // reports a gap. So does one that has dropped a limit, because all of it had ended.
-                let has_limit = |part: &Incarnation| part.members::<HeldAmounts>().is_some();
-                let is_limit = state.incarnations().iter().any(has_limit);
+                let has_limit = |part: &Generation| part.members::<HeldAmounts>().is_some();
+                let is_limit = state.generations().iter().any(has_limit);
                 assert!(self.collected || is_limit, "nothing was left out or missed");
                 let state = self.nodes[from].states().get(db, &name).unwrap_or_default();
                 merge(&self.nodes[to], KeyRef::new(db, &name), &state, self.now_ms);
@@ -205,7 +205,7 @@ fn merge(node: &Keyspace, key: KeyRef<'_>, theirs: &Key, now_ms: u64) -> bool {
     if held().unwrap_or_default() != expected {
         is_amended |= repair(&mut expected, &Repair::AFTER_MERGE);
     }
-    // The store replaces a causally stable incarnation that a peer has created again.
+    // The store replaces a causally stable generation that a peer has created again.
     if !has_stable {
         assert_eq!((held().unwrap_or_default(), merged.whole), (expected.clone(), is_whole));
         assert!(

@@ -1,7 +1,7 @@
 //! The keys that simulated commands use. There are few, so that concurrent commands often meet on
 //! the same key.
 
-use headcount_crdt::{Counter, Field, Incarnation};
+use headcount_crdt::{Counter, Field, Generation};
 use headcount_store::KeyRef;
 use std::ops::Range;
 
@@ -153,7 +153,7 @@ pub fn key_of(key_id: KeyId) -> KeyRef<'static> {
 }
 
 /// The counter with the number or string of a key; for a hash, that of its only field.
-pub fn counter_of(key_id: KeyId, life: &Incarnation) -> Counter {
+pub fn counter_of(key_id: KeyId, life: &Generation) -> Counter {
     match use_of(key_id) {
         Use::Hash => {
             let field = life.members::<Field>().and_then(|hash| hash.get(FIELD));

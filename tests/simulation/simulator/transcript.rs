@@ -36,10 +36,10 @@ impl World {
 }
 
 /// Formats the state of a key on one line: the id, the deadline and the content of each
-/// incarnation.
+/// generation.
 pub fn brief(key: &Key) -> String {
     let tag = |tag: Tag| format!("{}@{}", tag.stamp.0 % 100_000_000_000, tag.replica.node);
-    let lives = key.incarnations().iter().map(|life| {
+    let lives = key.generations().iter().map(|life| {
         let (end, counter) = (life.deadline(), life.counter());
         let base = counter.base().get().map(|(_, text)| text.escape_ascii().to_string());
         let slots = counter.cells().map(|(replica, slot)| {

@@ -8,7 +8,7 @@ use super::plan::NodeIndex;
 use super::reading::{look, state};
 use super::room::Room;
 use super::world::World;
-use headcount_crdt::Incarnation;
+use headcount_crdt::Generation;
 use headcount_replication::Status;
 use headcount_store::{Digest, Mode, Scope};
 
@@ -156,11 +156,11 @@ impl World {
         let Some(process) = &self.nodes[index].process else { return String::new() };
         let states = (0..=COPIES).map(|at| (at, state(&process.keyspace, at, wall_ms.get())));
         let invisible = states
-            .filter(|(_, key)| !key.incarnations().is_empty() && key.kind(wall_ms.get()).is_none());
+            .filter(|(_, key)| !key.generations().is_empty() && key.kind(wall_ms.get()).is_none());
         invisible.map(|(at, key)| format!("\n  {}: {key:?}", show(at))).collect()
     }
 
-    /// Counts the keys that have an incarnation without content whose deadline is still to come.
+    /// Counts the keys that have a generation without content whose deadline is still to come.
     /// Their tombstones are kept until then.
     fn ends_alone(&self, index: NodeIndex) -> usize {
         let wall_ms = self.now(index).wall_ms;
@@ -168,12 +168,12 @@ impl World {
         let ends_alone = |key_id: &KeyId| {
             let key = state(&process.keyspace, *key_id, wall_ms.get());
             let is_to_end =
-                |life: &Incarnation| life.deadline().at_ms().is_some_and(|at| at > wall_ms.get());
-            let is_empty = |life: &Incarnation| {
+                |life: &Generation| life.deadline().at_ms().is_some_and(|at| at > wall_ms.get());
+            let is_empty = |life: &Generation| {
                 !life.counter().has_value()
                     && life.collections().each().all(|(_, members)| members.is_empty())
             };
-            key.incarnations().iter().any(|life| is_empty(life) && is_to_end(life))
+            key.generations().iter().any(|life| is_empty(life) && is_to_end(life))
         };
         (0..=COPIES).filter(ends_alone).count()
     }

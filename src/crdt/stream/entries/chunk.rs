@@ -133,7 +133,7 @@ impl EntryChunk {
             self.inserted = Some((self.bytes.len(), self.last));
         }
         record.put(&mut self.bytes, self.last, writers);
-        self.last = record.mark();
+        self.last = record.anchor();
         self.len += 1;
     }
 
@@ -142,7 +142,7 @@ impl EntryChunk {
         match records.next() {
             // Streams are trimmed at the front, so removing the first entry moves no bytes.
             Some(first) if first.id == id => {
-                let (rest, before) = (records.rest.len(), first.mark());
+                let (rest, before) = (records.rest.len(), first.anchor());
                 (self.start, self.before) = (self.bytes.len() - rest, before);
                 self.len -= 1;
             }
@@ -153,7 +153,7 @@ impl EntryChunk {
     /// Moves the second half of the entries to another chunk. Returns it with its first id.
     pub(crate) fn split(&mut self, writers: &[Replica]) -> (EntryId, EntryChunk) {
         let (mut records, left) = (self.records(writers), self.len / 2);
-        let last = records.by_ref().take(left).last().map(|record| record.mark());
+        let last = records.by_ref().take(left).last().map(|record| record.anchor());
         let end = self.bytes.len() - records.rest.len();
         let mut right =
             EntryChunk { names: self.names, start: self.names, ..EntryChunk::default() };
@@ -177,7 +177,7 @@ impl EntryChunk {
         let (mut start, mut before) = (offset(&records), records.before);
         let mut next = records.next();
         while let Some(record) = next.filter(|record| record.id < id) {
-            (start, before) = (offset(&records), record.mark());
+            (start, before) = (offset(&records), record.anchor());
             next = records.next();
         }
         let is_known = next.is_some_and(|record| record.id == id);
@@ -187,7 +187,7 @@ impl EntryChunk {
         let (end, mut out) = (offset(&records), Vec::with_capacity(SPLICED_BYTES));
         if let Some(new) = new {
             new.put(&mut out, before, writers);
-            before = new.mark();
+            before = new.anchor();
         }
         let inserted = (start + out.len(), before);
         match next {

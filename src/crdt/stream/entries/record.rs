@@ -65,7 +65,7 @@ impl EntryAnchor {
 }
 
 impl EntryRecord<'_> {
-    pub(crate) fn mark(&self) -> EntryAnchor {
+    pub(crate) fn anchor(&self) -> EntryAnchor {
         EntryAnchor { id: self.id, stamp: self.stamp }
     }
 
@@ -161,7 +161,7 @@ impl<'c> Iterator for EntryRecords<'c> {
         };
         self.rest = reader.rest();
         let record = EntryRecord { id: EntryId { ms, seq }, stamp, writer, contents };
-        self.before = record.mark();
+        self.before = record.anchor();
         Some(record)
     }
 }

@@ -7,7 +7,7 @@ fn limits(bytes: usize) -> WindowLimits {
 }
 
 fn frames() -> BatchFrames {
-    BatchFrames { marks: None, batch: EncodedFrame::new(2, vec![0; 100]), is_empty: false }
+    BatchFrames { ties: None, batch: EncodedFrame::new(2, vec![0; 100]), is_empty: false }
 }
 
 /// Adds a batch that the drain number `n` has written.

@@ -152,7 +152,7 @@ impl PeerState {
         let Some(out) = self.out.as_mut() else { return false };
         let first = out.long_backlog(batch_log, now);
         let skips =
-            first.filter(|it| *it < last && !batch_log.has_marks_from(*it)).is_some_and(is_cheaper);
+            first.filter(|it| *it < last && !batch_log.has_ties_from(*it)).is_some_and(is_cheaper);
         if skips {
             out.skip_to(last);
         }

@@ -1,6 +1,6 @@
 //! Pins the bytes of every kind of packet. Released nodes send and read them, so they only grow.
 
-use super::{MARKS, split_mark};
+use super::{PREFIXES, split_prefix};
 use crate::slot_map::SlotMap;
 use crate::wire::Place;
 use crate::wire::*;
@@ -66,12 +66,12 @@ fn notices() -> [(Notice, &'static str); 5] {
     ]
 }
 
-fn marks(hops: u8) -> Marks {
-    let mut marks = Marks::default();
-    marks.may = vector(9);
-    marks.add(1, 0);
-    marks.add(300, hops);
-    marks
+fn ties(hops: u8) -> Ties {
+    let mut ties = Ties::default();
+    ties.may = vector(9);
+    ties.add(1, 0);
+    ties.add(300, hops);
+    ties
 }
 
 fn slot_map() -> (SlotMap, &'static str) {
@@ -290,11 +290,11 @@ fn of_the_primary() -> [(Packet<'static>, &'static str); 9] {
 
 /// Returns packets of all kinds, each with its bytes.
 fn pinned() -> Vec<(Packet<'static>, &'static str)> {
-    let mut needing = marks(3);
+    let mut needing = ties(3);
     needing.needs = vector(8);
     let mut all = vec![
-        (Packet::Marks(needing), "fefefefefe 00 0201ac02 01070209 020003 01070208"),
-        (Packet::Marks(marks(3)), "fefefefefe 00 0201ac02 01070209 020003"),
+        (Packet::Ties(needing), "fefefefefe 00 0201ac02 01070209 020003 01070208"),
+        (Packet::Ties(ties(3)), "fefefefefe 00 0201ac02 01070209 020003"),
         (Packet::AckRequest(()), "fcfcfcfcfc"),
         (Packet::DiskRequest(()), "f4f4f4f4f4"),
         (Packet::Claims(vec![1, 0x302]), "ffffffffc1 0100000000000000 0203000000000000"),
@@ -323,25 +323,25 @@ fn every_packet_keeps_its_bytes() {
         assert_eq!(Packet::read(&[&bytes[..], b"more"].concat()), packet, "later fields");
     }
     for (frame, hex) in [
-        (marks(0).into_frame(4), "fefefefefe 04 0201ac02 01070209"),
-        (marks(3).into_frame(4), "fefefefefe 04 0201ac02 01070209 020003"),
+        (ties(0).into_frame(4), "fefefefefe 04 0201ac02 01070209"),
+        (ties(3).into_frame(4), "fefefefefe 04 0201ac02 01070209 020003"),
     ] {
-        let bytes = sent(&frame.expect("marks"), hex);
-        assert!(matches!(Packet::read(&bytes), Packet::Marks(it) if it.are_of(4)));
+        let bytes = sent(&frame.expect("ties"), hex);
+        assert!(matches!(Packet::read(&bytes), Packet::Ties(it) if it.are_of(4)));
     }
-    sent(&marks(3).into_answer_frame().expect("marks"), "fefefefefe 00 0201ac02 01070209 020003");
+    sent(&ties(3).into_answer_frame().expect("ties"), "fefefefefe 00 0201ac02 01070209 020003");
 }
 
 #[test]
-fn every_mark_is_unique_pinned_and_documented() {
+fn every_prefix_is_unique_pinned_and_documented() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/design/messages.md");
     let page = std::fs::read_to_string(path).expect("the page on messages");
-    for (kind, mark) in MARKS {
-        assert_eq!(split_mark(mark).map(|(kind, _)| kind), Some(*kind), "the mark is taken");
-        let node_id = postcard::from_bytes::<u32>(mark);
+    for (kind, prefix) in PREFIXES {
+        assert_eq!(split_prefix(prefix).map(|(kind, _)| kind), Some(*kind), "the prefix is taken");
+        let node_id = postcard::from_bytes::<u32>(prefix);
         assert_eq!(node_id, Err(postcard::Error::DeserializeBadVarint), "{kind:?}");
-        assert!(pinned().iter().any(|(_, hex)| bytes(hex).starts_with(mark)), "pin {kind:?}");
-        let row = format!("| `{kind:?}` | `{}` |", mark.map(|it| format!("{it:02x}")).concat());
+        assert!(pinned().iter().any(|(_, hex)| bytes(hex).starts_with(prefix)), "pin {kind:?}");
+        let row = format!("| `{kind:?}` | `{}` |", prefix.map(|it| format!("{it:02x}")).concat());
         assert!(page.contains(&row), "docs/design/messages.md lacks {row}");
     }
     let row = format!("\n| {} | 0.", ProtocolVersion::CURRENT.0);

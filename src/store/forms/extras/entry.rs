@@ -25,7 +25,7 @@ impl Entry {
         }
     }
 
-    /// The id of the incarnation in a compact form.
+    /// The id of the generation in a compact form.
     #[inline]
     pub(crate) fn id(&self) -> Tag {
         self.state.rare_extras().map_or(Tag::NEVER, |extras| extras.id.tag())

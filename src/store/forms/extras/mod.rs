@@ -12,7 +12,7 @@ use headcount_base::{Replica, ReplicaIndex, Stamp, Tag, prefetch};
 use headcount_crdt::{Deadline, Members};
 use std::ops::Deref;
 
-/// The optional parts of an entry: its deadline, the id of its incarnation, and what garbage
+/// The optional parts of an entry: its deadline, the id of its generation, and what garbage
 /// collection needs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Extras {
@@ -22,7 +22,7 @@ struct Extras {
     id: CompactId,
 }
 
-/// The id of the incarnation in a compact form. The default is that of a key's first one.
+/// The id of the generation in a compact form. The default is that of a key's first one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct CompactId {
     /// The stamp, as bytes so that it needs no alignment.
@@ -93,7 +93,7 @@ impl Extras {
         *self == Extras { deadline: self.deadline, ..Extras::default() }
     }
 
-    /// The extras in less room, if they are only the id and the deadline of a later incarnation.
+    /// The extras in less room, if they are only the id and the deadline of a later generation.
     fn window(&self) -> Option<LaterWindow> {
         let Extras { deadline, id, .. } = *self;
         let is_all = id.replica.is_some() && *self == Extras { deadline, id, ..Extras::default() };
@@ -276,7 +276,7 @@ impl StateAndExtras {
         }
     }
 
-    /// Changes the superseded incarnations. They take no room if there are none.
+    /// Changes the superseded generations. They take no room if there are none.
     pub(super) fn edit_superseded<R>(&mut self, edit: impl FnOnce(&mut Superseded) -> R) -> R {
         let mut new = Superseded::default();
         let result = match &mut self.0 {

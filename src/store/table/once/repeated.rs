@@ -109,7 +109,7 @@ impl Repeated {
         let mut add = |cell: &CellProgress, positions| {
             tokens.extend(self.increments.between(cell, positions).map(|(_, it)| it.token));
         };
-        let mut has_other_cells = counter.has_one_incarnation != self.reviewed.has_one_incarnation;
+        let mut has_other_cells = counter.has_one_generation != self.reviewed.has_one_generation;
         let mut is_canceller_changed = false;
         for cell in &counter.cells {
             let before = same_in(&self.reviewed, cell);

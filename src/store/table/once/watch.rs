@@ -4,7 +4,7 @@ use super::index::TokenIndex;
 use super::page::{Digest, Page, PageId, digest_of};
 use super::repeats::Repeats;
 use crate::forms::{Entry, VISIBLE};
-use crate::key::{KeyRef, OF_USERS, REPEATS, TOKENS, TRIM_MARKS};
+use crate::key::{KeyRef, OF_USERS, REPEATS, TOKENS, TRIM_HORIZONS};
 use crate::table::{Keyspace, LargeReplies, is_record_field};
 use headcount_base::hash::TOKEN_PAGES;
 use headcount_base::{Name, Replica};
@@ -93,8 +93,8 @@ impl Tokens<'_> {
     pub(in crate::table) fn note_change(self, entry: &Entry, now_ms: u64) {
         match PageId::of_name(&entry.name) {
             Some(id) => self.note_page(id, entry, now_ms),
-            None if *entry.name == *TRIM_MARKS => {
-                self.keyspace.recording.trim_marks.follow(entry, now_ms)
+            None if *entry.name == *TRIM_HORIZONS => {
+                self.keyspace.recording.trim_horizons.follow(entry, now_ms)
             }
             None => {
                 self.keyspace.once.large_replies.follow(entry, now_ms);
@@ -143,7 +143,7 @@ impl Tokens<'_> {
         *self.keyspace.once.index.lock() = TokenIndex::default();
         self.keyspace.once.repeats.clear();
         self.keyspace.once.large_replies.clear();
-        self.keyspace.recording.trim_marks.set([0; 3]);
+        self.keyspace.recording.trim_horizons.set([0; 3]);
     }
 
     /// Takes expired pages out of the index, and measures the tokens. The caller blocks scripts.

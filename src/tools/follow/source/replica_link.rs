@@ -25,8 +25,8 @@ const READ: Duration = Duration::from_millis(10);
 const BUFFER_BYTES: usize = 8 << 10;
 /// Time for the server to prepare its data.
 const SNAPSHOT: Duration = Duration::from_secs(600);
-/// Length of the mark that ends data whose length was not known in advance.
-const MARK_BYTES: usize = 40;
+/// Length of the delimiter that ends data whose length was not known in advance.
+const DELIMITER_BYTES: usize = 40;
 
 /// A version that is above all others. Valkey writes its data for the version of the replica, and
 /// cannot write deadlines of hash fields for an old one.
@@ -123,8 +123,8 @@ impl ReplicaLink {
     /// Writes the server's data, an RDB file, to `out`.
     pub(crate) fn receive_data(&mut self, out: &mut impl Write) -> Result<(), FollowError> {
         let head = self.line()?;
-        if let Some(mark) = head.strip_prefix("$EOF:") {
-            return self.receive_until(mark.as_bytes(), out);
+        if let Some(delimiter) = head.strip_prefix("$EOF:") {
+            return self.receive_until(delimiter.as_bytes(), out);
         }
         let length = head.strip_prefix('$').and_then(|digits| digits.parse().ok());
         let mut left: usize = length.ok_or(FollowError::Protocol(head))?;
@@ -147,21 +147,21 @@ impl ReplicaLink {
         Ok(read)
     }
 
-    fn receive_until(&mut self, mark: &[u8], out: &mut impl Write) -> Result<(), FollowError> {
-        if mark.len() != MARK_BYTES {
+    fn receive_until(&mut self, delimiter: &[u8], out: &mut impl Write) -> Result<(), FollowError> {
+        if delimiter.len() != DELIMITER_BYTES {
             return Err(FollowError::Protocol(
-                "the mark of its data's end is malformed".to_owned(),
+                "the delimiter of its data's end is malformed".to_owned(),
             ));
         }
-        // The last bytes are held back, because they may be the mark.
+        // The last bytes are held back, because they may be the delimiter.
         let mut held: Vec<u8> = Vec::new();
         loop {
-            // The mark is the last thing that is sent until the replica answers.
+            // The delimiter is the last thing that is sent until the replica answers.
             held.extend(self.read(usize::MAX)?);
-            let whole = held.len().saturating_sub(MARK_BYTES);
+            let whole = held.len().saturating_sub(DELIMITER_BYTES);
             out.write_all(&held[..whole]).map_err(FollowError::Write)?;
             held.drain(..whole);
-            if held == mark {
+            if held == delimiter {
                 return Ok(());
             }
         }

@@ -143,7 +143,7 @@ impl Subject for Listed {
     }
 }
 
-/// Returns the elements of all incarnations of the key that have not expired.
+/// Returns the elements of all generations of the key that have not expired.
 fn list_of(key: &Key, now_ms: u64) -> List {
     let mut all = List::default();
     for list in key.members::<ListElement>(now_ms) {

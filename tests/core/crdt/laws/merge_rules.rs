@@ -35,7 +35,7 @@ pub enum Op {
     Delete,
 }
 
-/// Generates deadlines within reach of the schedules' clocks, so that key incarnations expire.
+/// Generates deadlines within reach of the schedules' clocks, so that key generations expire.
 fn times() -> impl Strategy<Value = u64> + Clone {
     (0u64..500).prop_map(|ms| START_MS + ms)
 }

@@ -201,7 +201,7 @@ fn a_heartbeat_wins_over_expiry() {
     let key = concurrently(created, expire(40, Some(500)), nothing);
     assert_eq!(string_at(&key, 60).as_deref(), Some("1"));
     let created = both(incr(1), expire(10, Some(50)));
-    // The other node saw the key expire and started a new incarnation.
+    // The other node saw the key expire and started a new generation.
     let again = |node: &mut Node| node.write(60, |key, write| key.add(write, 16));
     let key = concurrently(created, expire(40, Some(500)), again);
     assert_eq!(string_at(&key, 70).as_deref(), Some("17"));

@@ -15,16 +15,16 @@ pub struct Event {
     /// Everything that the node had seen before the command.
     seen: Seen,
     what: What,
-    /// The key incarnations that the command wrote to.
-    incarnations: Vec<Tag>,
-    /// The key incarnations whose deadline the command wrote, with the new deadline.
+    /// The key generations that the command wrote to.
+    generations: Vec<Tag>,
+    /// The key generations whose deadline the command wrote, with the new deadline.
     ends: Vec<(Tag, Option<u64>)>,
-    /// The key incarnations from which the command removed the deadlines that it had seen, by a
+    /// The key generations from which the command removed the deadlines that it had seen, by a
     /// write to a key of which nothing was visible.
     silenced: Vec<Tag>,
     /// Whether the key had no value of this type before the command.
     birth: bool,
-    /// For each incarnation in which the command has left a member's deadline alone, the stamp at
+    /// For each generation in which the command has left a member's deadline alone, the stamp at
     /// which that was set.
     kept: BTreeMap<Tag, u64>,
 }
@@ -54,7 +54,7 @@ pub enum View {
     Members(BTreeMap<u8, Option<u64>>, Option<u64>),
 }
 
-/// The incarnations that a command wrote to, those whose deadline it wrote, and those whose
+/// The generations that a command wrote to, those whose deadline it wrote, and those whose
 /// deadline it removed.
 type Touched = (Vec<Tag>, Vec<(Tag, Option<u64>)>, Vec<Tag>);
 
@@ -67,12 +67,12 @@ pub struct History {
 impl History {
     pub fn view(&self, seen: &Seen, now_ms: u64) -> View {
         let mut living = Vec::new();
-        for incarnation in self.present(seen, now_ms) {
-            if self.is_string(seen, incarnation) {
-                living.push((self.created(seen, incarnation, Kind::String), Kind::String));
+        for generation in self.present(seen, now_ms) {
+            if self.is_string(seen, generation) {
+                living.push((self.created(seen, generation, Kind::String), Kind::String));
             }
-            if !self.members(seen, incarnation, now_ms).is_empty() {
-                living.push((self.created(seen, incarnation, Kind::Set), Kind::Set));
+            if !self.members(seen, generation, now_ms).is_empty() {
+                living.push((self.created(seen, generation, Kind::Set), Kind::Set));
             }
         }
         let expires_at_ms = self.expires_at_ms(seen, now_ms);
@@ -89,23 +89,23 @@ impl History {
             true => What::Zero,
             false => What::Add(by),
         };
-        let (incarnation, ends) = self.writable(seen, now_ms);
-        let birth = what == What::Zero || !self.is_string(seen, incarnation);
+        let (generation, ends) = self.writable(seen, now_ms);
+        let birth = what == What::Zero || !self.is_string(seen, generation);
         let silenced = self.begun(seen, now_ms);
-        self.happen(tag, seen, what, (vec![incarnation], ends, silenced), birth);
+        self.happen(tag, seen, what, (vec![generation], ends, silenced), birth);
     }
 
     /// Records a SET. With [`Ends::Keep`] the deadline stays (KEEPTTL).
     pub fn set(&mut self, tag: Tag, now_ms: u64, seen: &mut Seen, string: &str, ends: Ends) {
-        let (incarnation, mut written) = self.writable(seen, now_ms);
+        let (generation, mut written) = self.writable(seen, now_ms);
         if let Ends::Write(at_ms) = ends {
             written = self
                 .present(seen, now_ms)
                 .into_iter()
-                .map(|incarnation| (incarnation, at_ms))
+                .map(|generation| (generation, at_ms))
                 .collect();
-            if !written.iter().any(|(known, _)| *known == incarnation) {
-                written.push((incarnation, at_ms));
+            if !written.iter().any(|(known, _)| *known == generation) {
+                written.push((generation, at_ms));
             }
         }
         let silenced = self.begun(seen, now_ms);
@@ -113,7 +113,7 @@ impl History {
             tag,
             seen,
             What::Base(string.into()),
-            (vec![incarnation], written, silenced),
+            (vec![generation], written, silenced),
             true,
         );
     }
@@ -134,18 +134,18 @@ impl History {
             (InsertEnds::IfNew(_), Some(present)) => present,
             (InsertEnds::IfNew(at_ms), None) => Some(at_ms),
         };
-        // The member is written in every incarnation that shows it, so that its latest deadline
+        // The member is written in every generation that shows it, so that its latest deadline
         // counts in all of them.
-        let mut incarnations = self.present(seen, now_ms);
-        incarnations
-            .retain(|incarnation| self.members(seen, *incarnation, now_ms).contains_key(&name));
-        let (incarnation, ends) = self.writable(seen, now_ms);
-        let birth = self.members(seen, incarnation, now_ms).is_empty();
-        if !incarnations.contains(&incarnation) {
-            incarnations.push(incarnation);
+        let mut generations = self.present(seen, now_ms);
+        generations
+            .retain(|generation| self.members(seen, *generation, now_ms).contains_key(&name));
+        let (generation, ends) = self.writable(seen, now_ms);
+        let birth = self.members(seen, generation, now_ms).is_empty();
+        if !generations.contains(&generation) {
+            generations.push(generation);
         }
         let silenced = self.begun(seen, now_ms);
-        let kept = incarnations.iter().filter_map(|of| {
+        let kept = generations.iter().filter_map(|of| {
             let had = self.members(seen, *of, now_ms).remove(&name);
             let set_at = self.writes(seen, *of, name).map(|it| it.0).max().unwrap_or(0);
             let clears = matches!(deadline, InsertEnds::Set(_)) && set_at > 0;
@@ -154,7 +154,7 @@ impl History {
             (had.flatten() == at_ms && !clears).then_some((*of, set_at))
         });
         let (kept, id) = (kept.collect(), self.events.len());
-        self.happen(tag, seen, What::Insert(name, at_ms), (incarnations, ends, silenced), birth);
+        self.happen(tag, seen, What::Insert(name, at_ms), (generations, ends, silenced), birth);
         self.events[id].kept = kept;
     }
 
@@ -167,39 +167,30 @@ impl History {
         name: u8,
         at_ms: Option<u64>,
     ) {
-        let mut incarnations = self.present(seen, now_ms);
-        incarnations
-            .retain(|incarnation| self.members(seen, *incarnation, now_ms).contains_key(&name));
-        let touched = (incarnations, Vec::new(), Vec::new());
+        let mut generations = self.present(seen, now_ms);
+        generations
+            .retain(|generation| self.members(seen, *generation, now_ms).contains_key(&name));
+        let touched = (generations, Vec::new(), Vec::new());
         self.happen(tag, seen, What::ExpireMember(name, at_ms), touched, false);
     }
 
     /// Records a SREM.
     pub fn remove(&mut self, tag: Tag, now_ms: u64, seen: &mut Seen, name: u8) {
-        let mut incarnations = self.present(seen, now_ms);
-        incarnations
-            .retain(|incarnation| self.members(seen, *incarnation, now_ms).contains_key(&name));
+        let mut generations = self.present(seen, now_ms);
+        generations
+            .retain(|generation| self.members(seen, *generation, now_ms).contains_key(&name));
         let is_it = |id: &usize| match self.events[*id].what {
             What::Insert(of, _) | What::ExpireMember(of, _) => of == name,
             _ => false,
         };
         let removed = seen.iter().copied().filter(is_it).collect();
-        self.happen(
-            tag,
-            seen,
-            What::Remove(removed),
-            (incarnations, Vec::new(), Vec::new()),
-            false,
-        );
+        self.happen(tag, seen, What::Remove(removed), (generations, Vec::new(), Vec::new()), false);
     }
 
     /// Records an EXPIRE or PERSIST.
     pub fn expire(&mut self, tag: Tag, now_ms: u64, seen: &mut Seen, at_ms: Option<u64>) {
-        let ends = self
-            .present(seen, now_ms)
-            .into_iter()
-            .map(|incarnation| (incarnation, at_ms))
-            .collect();
+        let ends =
+            self.present(seen, now_ms).into_iter().map(|generation| (generation, at_ms)).collect();
         self.happen(tag, seen, What::Expire, (Vec::new(), ends, Vec::new()), false);
     }
 
@@ -213,7 +204,7 @@ impl History {
         tag: Tag,
         seen: &mut Seen,
         what: What,
-        (incarnations, ends, silenced): Touched,
+        (generations, ends, silenced): Touched,
         birth: bool,
     ) {
         let seen_before = seen.clone();
@@ -221,7 +212,7 @@ impl History {
             tag,
             seen: seen_before,
             what,
-            incarnations,
+            generations,
             ends,
             silenced,
             birth,
@@ -234,10 +225,10 @@ impl History {
         seen.iter().map(|id| (*id, &self.events[*id]))
     }
 
-    /// Returns the incarnation that a write goes to, and the deadline that the write copies if it
-    /// opens this incarnation.
+    /// Returns the generation that a write goes to, and the deadline that the write copies if it
+    /// opens this generation.
     fn writable(&self, seen: &Seen, now_ms: u64) -> (Tag, Vec<(Tag, Option<u64>)>) {
-        let Some(newest) = self.incarnations(seen).last().copied() else {
+        let Some(newest) = self.generations(seen).last().copied() else {
             return (Tag::NEVER, Vec::new());
         };
         if !self.is_past(seen, newest, now_ms) {
@@ -249,7 +240,7 @@ impl History {
         (opened, beside.map(|at_ms| (opened, Some(at_ms))).into_iter().collect())
     }
 
-    /// Returns the incarnations that a write starts again without a deadline: all of them if
+    /// Returns the generations that a write starts again without a deadline: all of them if
     /// nothing of the key is visible.
     fn begun(&self, seen: &Seen, now_ms: u64) -> Vec<Tag> {
         match self.view(seen, now_ms) {
@@ -258,36 +249,36 @@ impl History {
         }
     }
 
-    fn incarnations(&self, seen: &Seen) -> BTreeSet<Tag> {
+    fn generations(&self, seen: &Seen) -> BTreeSet<Tag> {
         let written = |(_, event): (usize, &Event)| {
-            let ends: Vec<Tag> = event.ends.iter().map(|(incarnation, _)| *incarnation).collect();
-            event.incarnations.iter().copied().chain(ends).collect::<Vec<_>>()
+            let ends: Vec<Tag> = event.ends.iter().map(|(generation, _)| *generation).collect();
+            event.generations.iter().copied().chain(ends).collect::<Vec<_>>()
         };
         self.heard(seen).flat_map(written).collect()
     }
 
     fn present(&self, seen: &Seen, now_ms: u64) -> Vec<Tag> {
-        let mut incarnations: Vec<Tag> = self.incarnations(seen).into_iter().collect();
-        incarnations.retain(|incarnation| !self.is_past(seen, *incarnation, now_ms));
-        incarnations
+        let mut generations: Vec<Tag> = self.generations(seen).into_iter().collect();
+        generations.retain(|generation| !self.is_past(seen, *generation, now_ms));
+        generations
     }
 
-    fn is_past(&self, seen: &Seen, incarnation: Tag, now_ms: u64) -> bool {
-        self.deadline(seen, incarnation)
+    fn is_past(&self, seen: &Seen, generation: Tag, now_ms: u64) -> bool {
+        self.deadline(seen, generation)
             .is_some_and(|(_, at_ms)| at_ms.is_some_and(|at| at <= now_ms))
     }
 
-    /// Returns the latest deadline of an incarnation and the tag of the command that wrote it. The
+    /// Returns the latest deadline of a generation and the tag of the command that wrote it. The
     /// deadline is `None` if a deletion that had seen it removed it.
-    fn deadline(&self, seen: &Seen, incarnation: Tag) -> Option<(Tag, Option<u64>)> {
-        let on_life = |event: &Event| event.ends.iter().find(|(id, _)| *id == incarnation).copied();
+    fn deadline(&self, seen: &Seen, generation: Tag) -> Option<(Tag, Option<u64>)> {
+        let on_life = |event: &Event| event.ends.iter().find(|(id, _)| *id == generation).copied();
         let words = self.heard(seen);
         let (id, tag, at_ms) = words
             .filter_map(|(id, event)| Some((id, event.tag, on_life(event)?.1)))
             .max_by_key(|(_, tag, _)| *tag)?;
         let silenced = self
             .heard(seen)
-            .any(|(_, event)| event.silenced.contains(&incarnation) && event.seen.contains(&id));
+            .any(|(_, event)| event.silenced.contains(&generation) && event.seen.contains(&id));
         Some((tag, if silenced { None } else { at_ms }))
     }
 
@@ -295,7 +286,7 @@ impl History {
         let present = self.present(seen, now_ms);
         let words = present
             .into_iter()
-            .map(|incarnation| self.deadline(seen, incarnation).unwrap_or_default());
+            .map(|generation| self.deadline(seen, generation).unwrap_or_default());
         words.max_by_key(|(tag, _)| *tag)?.1
     }
 
@@ -305,18 +296,18 @@ impl History {
             What::Delete | What::Base(_) => event.seen.contains(&id),
             What::Remove(removed) => {
                 let shared = self.events[id]
-                    .incarnations
+                    .generations
                     .iter()
-                    .any(|incarnation| event.incarnations.contains(incarnation));
+                    .any(|generation| event.generations.contains(generation));
                 shared && removed.contains(&id)
             }
             _ => false,
         })
     }
 
-    fn base<'h>(&'h self, seen: &'h Seen, incarnation: Tag) -> Option<(Tag, &'h str)> {
+    fn base<'h>(&'h self, seen: &'h Seen, generation: Tag) -> Option<(Tag, &'h str)> {
         let string = |what: &'_ What| matches!(what, What::Base(_) | What::Zero);
-        let bases = self.heard(seen).filter(|(_, event)| event.incarnations.contains(&incarnation));
+        let bases = self.heard(seen).filter(|(_, event)| event.generations.contains(&generation));
         let (id, event) =
             bases.filter(|(_, event)| string(&event.what)).max_by_key(|(_, event)| event.tag)?;
         let string = match &event.what {
@@ -326,10 +317,10 @@ impl History {
         (!self.is_reset(seen, id)).then_some((event.tag, string))
     }
 
-    /// Returns the increments in an incarnation that are not reset.
-    fn counted(&self, seen: &Seen, incarnation: Tag) -> Vec<i128> {
+    /// Returns the increments in a generation that are not reset.
+    fn counted(&self, seen: &Seen, generation: Tag) -> Vec<i128> {
         let counted = |(id, event): (usize, &Event)| match event.what {
-            What::Add(by) if by != 0 && event.incarnations.contains(&incarnation) => {
+            What::Add(by) if by != 0 && event.generations.contains(&generation) => {
                 (!self.is_reset(seen, id)).then_some(by)
             }
             _ => None,
@@ -337,18 +328,17 @@ impl History {
         self.heard(seen).filter_map(counted).collect()
     }
 
-    fn is_string(&self, seen: &Seen, incarnation: Tag) -> bool {
-        self.base(seen, incarnation).is_some() || !self.counted(seen, incarnation).is_empty()
+    fn is_string(&self, seen: &Seen, generation: Tag) -> bool {
+        self.base(seen, generation).is_some() || !self.counted(seen, generation).is_empty()
     }
 
     fn string(&self, seen: &Seen, now_ms: u64) -> String {
-        let incarnations = self.present(seen, now_ms);
+        let generations = self.present(seen, now_ms);
         let sum: i128 =
-            incarnations.iter().flat_map(|incarnation| self.counted(seen, *incarnation)).sum();
+            generations.iter().flat_map(|generation| self.counted(seen, *generation)).sum();
         let counted =
-            incarnations.iter().any(|incarnation| !self.counted(seen, *incarnation).is_empty());
-        let base =
-            incarnations.iter().filter_map(|incarnation| self.base(seen, *incarnation)).max();
+            generations.iter().any(|generation| !self.counted(seen, *generation).is_empty());
+        let base = generations.iter().filter_map(|generation| self.base(seen, *generation)).max();
         match base {
             Some((_, string)) => match string.parse::<i64>() {
                 Ok(base) if counted => (i128::from(base) + sum).to_string(),
@@ -363,30 +353,30 @@ impl History {
     fn writes<'h>(
         &'h self,
         seen: &'h Seen,
-        incarnation: Tag,
+        generation: Tag,
         name: u8,
     ) -> impl Iterator<Item = (u64, Tag, Option<u64>, bool)> {
         self.heard(seen).filter_map(move |(id, event)| {
             let (What::Insert(of, at_ms) | What::ExpireMember(of, at_ms)) = event.what else {
                 return None;
             };
-            let set_at = event.kept.get(&incarnation).copied().unwrap_or(event.tag.stamp.0);
+            let set_at = event.kept.get(&generation).copied().unwrap_or(event.tag.stamp.0);
             let adds = matches!(event.what, What::Insert(..));
             let replica = if adds { event.tag.replica } else { event.tag.replica.for_deadlines() };
-            (of == name && event.incarnations.contains(&incarnation) && !self.is_reset(seen, id))
+            (of == name && event.generations.contains(&generation) && !self.is_reset(seen, id))
                 .then_some((set_at, Tag { replica, ..event.tag }, at_ms, adds))
         })
     }
 
-    /// Returns the members of an incarnation that have not expired at `now_ms`. The deadline that
+    /// Returns the members of a generation that have not expired at `now_ms`. The deadline that
     /// was set last counts, unless the member was added after it had passed.
-    fn members(&self, seen: &Seen, incarnation: Tag, now_ms: u64) -> BTreeMap<u8, Option<u64>> {
+    fn members(&self, seen: &Seen, generation: Tag, now_ms: u64) -> BTreeMap<u8, Option<u64>> {
         let names = self.heard(seen).filter_map(|(_, event)| match event.what {
             What::Insert(name, _) => Some(name),
             _ => None,
         });
         let words = names.collect::<BTreeSet<_>>().into_iter().filter_map(|name| {
-            let writes: Vec<_> = self.writes(seen, incarnation, name).collect();
+            let writes: Vec<_> = self.writes(seen, generation, name).collect();
             let added = writes.iter().filter(|it| it.3).map(|it| it.1.stamp).max()?;
             let (set_at, _, at_ms, _) = *writes.iter().max()?;
             let had_passed = added.0 > set_at && at_ms.is_some_and(|it| it <= added.ms());
@@ -397,19 +387,16 @@ impl History {
 
     fn union(&self, seen: &Seen, now_ms: u64) -> BTreeMap<u8, Option<u64>> {
         let present = self.present(seen, now_ms);
-        present
-            .into_iter()
-            .flat_map(|incarnation| self.members(seen, incarnation, now_ms))
-            .collect()
+        present.into_iter().flat_map(|generation| self.members(seen, generation, now_ms)).collect()
     }
 
-    /// Returns when an incarnation last took on a type.
-    fn created(&self, seen: &Seen, incarnation: Tag, kind: Kind) -> headcount_base::Stamp {
+    /// Returns when a generation last took on a type.
+    fn created(&self, seen: &Seen, generation: Tag, kind: Kind) -> headcount_base::Stamp {
         let births = self.heard(seen).filter(|(_, event)| {
             let string = matches!(event.what, What::Add(_) | What::Base(_) | What::Zero);
             let set = matches!(event.what, What::Insert(..));
             event.birth
-                && event.incarnations.contains(&incarnation)
+                && event.generations.contains(&generation)
                 && (if kind == Kind::String { string } else { set })
         });
         births.map(|(_, event)| event.tag.stamp).max().unwrap_or_default()

@@ -181,7 +181,7 @@ impl World {
         let tombstones = Tombstones::Keep(GcCycle(at.gc_cycle));
         let write = Write::new(now_ms, tag, tombstones);
         // A string is sent whole, so a SET may have come with a third node's batch.
-        let shown = at.key.incarnations().first().map(|it| it.counter().base().tag());
+        let shown = at.key.generations().first().map(|it| it.counter().base().tag());
         let shown = self.history.0.iter().position(|event| Some(event.tag) == shown);
         match op {
             Op::Bit(place, bit) => at.key.put_bits(&write, [(*place, *bit)]),

@@ -64,7 +64,7 @@ fn each_planted_defect_shows() {
         (Bug::LastWriteMerge, late_state, "5"),
         (Bug::OpeningIgnored, counted_after_deletion, "1"),
         (Bug::DelWritesBase, unseen_set, "v"),
-        (Bug::SingleIncarnation, two_clocks, "4"),
+        (Bug::SingleGeneration, two_clocks, "4"),
     ];
     for (bug, story, right) in stories {
         assert_eq!(story().as_deref(), Some(right));

@@ -7,8 +7,8 @@ use headcount_base::clock::Clock;
 use headcount_base::{Replica, Stamp, Tag};
 use headcount_crdt::wire::{Decoder, Encoder};
 use headcount_crdt::{
-    Counter, CounterCell, DeadlineRegister, Field, FloatCell, GcCycle, Hash, Incarnation, Key,
-    Kind, List, MemberDeadline, Members, Overlay, Score, Set, SortedSet, Tombstones, Write,
+    Counter, CounterCell, DeadlineRegister, Field, FloatCell, GcCycle, Generation, Hash, Key, Kind,
+    List, MemberDeadline, Members, Overlay, Score, Set, SortedSet, Tombstones, Write,
 };
 use proptest::prelude::*;
 use proptest::sample::Index;
@@ -23,7 +23,7 @@ type Fields = Option<(Stamp, BTreeMap<Vec<u8>, (Option<Field>, Option<u64>)>)>;
 /// The collections of each type.
 type AllMembers = (Option<Set>, Option<Hash>, Option<SortedSet>, Option<List>);
 
-/// The live content of a key incarnation, computed independently of the fingerprint.
+/// The live content of a key generation, computed independently of the fingerprint.
 #[derive(Debug, PartialEq)]
 struct Living {
     id: Tag,
@@ -44,51 +44,51 @@ struct Living {
 fn living(key: &Key, now_ms: u64) -> Vec<Living> {
     let mut key = settled(key, now_ms);
     // Collecting flattens a base and the overlay cells over it into one string.
-    let apart = |incarnation: &Incarnation| {
-        let counter = incarnation.counter();
+    let apart = |generation: &Generation| {
+        let counter = generation.counter();
         let cells = [counter.bits().map(Overlay::digest), counter.registers().map(Overlay::digest)];
         let base = counter.base().get().map(|(tag, value)| (tag, value.to_vec()));
-        (incarnation.id(), (base, cells))
+        (generation.id(), (base, cells))
     };
-    let mut apart: BTreeMap<Tag, _> = key.incarnations().iter().map(apart).collect();
+    let mut apart: BTreeMap<Tag, _> = key.generations().iter().map(apart).collect();
     key.collect_all(now_ms);
-    let mut of = |incarnation: &Incarnation| {
-        let counter = Some(incarnation.counter()).filter(|counter| counter.has_value());
-        let (base, cells) = apart.remove(&incarnation.id()).unwrap_or_default();
-        let collections = incarnation.collections().each().filter(|(_, it)| !it.is_empty());
+    let mut of = |generation: &Generation| {
+        let counter = Some(generation.counter()).filter(|counter| counter.has_value());
+        let (base, cells) = apart.remove(&generation.id()).unwrap_or_default();
+        let collections = generation.collections().each().filter(|(_, it)| !it.is_empty());
         let created = collections.map(|(_, it)| it.created()).chain(counter.map(Counter::created));
         let mut written = created.chain(base.as_ref().map(|(tag, _)| tag.stamp));
-        let (tag, at_ms) = (incarnation.deadline().tag(), incarnation.deadline().at_ms());
+        let (tag, at_ms) = (generation.deadline().tag(), generation.deadline().at_ms());
         let is_live = at_ms.is_some() || written.all(|stamp| stamp < tag.stamp);
         Living {
-            id: incarnation.id(),
+            id: generation.id(),
             ends: is_live.then_some((tag, at_ms)),
             created: counter.map(Counter::created),
             base,
-            counter_cells: incarnation
+            counter_cells: generation
                 .counter()
                 .cells()
                 .map(|(r, cell)| (r, cell.clone()))
                 .collect(),
-            floats: incarnation.counter().floats().map(|(r, cell)| (r, cell.clone())).collect(),
+            floats: generation.counter().floats().map(|(r, cell)| (r, cell.clone())).collect(),
             cells,
-            set: incarnation.set().filter(|set| !set.is_empty()).map(Set::without_context),
-            hash: incarnation
+            set: generation.set().filter(|set| !set.is_empty()).map(Set::without_context),
+            hash: generation
                 .members()
                 .filter(|hash: &&Hash| !hash.is_empty())
                 .map(Hash::without_context),
-            sorted: incarnation
+            sorted: generation
                 .members()
                 .filter(|set: &&SortedSet| !set.is_empty())
                 .map(SortedSet::without_context),
-            list: incarnation
+            list: generation
                 .members()
                 .filter(|list: &&List| !list.is_empty())
                 .map(List::without_context),
         }
     };
-    // An incarnation that has nothing but a future deadline is not visible.
-    let living = key.incarnations().iter().filter(|incarnation| !is_bare(incarnation));
+    // A generation that has nothing but a future deadline is not visible.
+    let living = key.generations().iter().filter(|generation| !is_bare(generation));
     living.map(&mut of).collect()
 }
 
@@ -100,24 +100,24 @@ fn scores(set: SortedSet) -> Scores {
     (set.created(), set.iter().filter_map(score).collect())
 }
 
-fn is_bare(incarnation: &Incarnation) -> bool {
-    !incarnation.counter().has_value()
-        && incarnation.collections().each().all(|(_, members)| members.is_empty())
+fn is_bare(generation: &Generation) -> bool {
+    !generation.counter().has_value()
+        && generation.collections().each().all(|(_, members)| members.is_empty())
 }
 
 /// Reduces members to what users see: an earlier deadline or value is hidden by a later one.
 fn shown(
     mut living: Vec<Living>,
 ) -> (Vec<Living>, Vec<MemberDeadlines>, Vec<Fields>, Vec<Option<Scores>>) {
-    let sorted = living.iter_mut().map(|incarnation| incarnation.sorted.take());
+    let sorted = living.iter_mut().map(|generation| generation.sorted.take());
     let sorted = sorted.map(|set| set.map(scores)).collect();
-    let hashes = living.iter_mut().map(|incarnation| incarnation.hash.take());
+    let hashes = living.iter_mut().map(|generation| generation.hash.take());
     let fields = |hash: Hash| {
         let field = |name: &[u8]| (hash.get(name), hash.deadline_ms(name).flatten());
         (hash.created(), hash.iter().map(|name| (name.to_vec(), field(name))).collect())
     };
     let hashes = hashes.map(|hash| hash.map(fields)).collect();
-    let sets = living.iter_mut().map(|incarnation| incarnation.set.take());
+    let sets = living.iter_mut().map(|generation| generation.set.take());
     let members = |set: Set| {
         let deadlines = set.iter().map(|name| (name.to_vec(), set.deadline_ms(name).flatten()));
         (set.created(), deadlines.collect())
@@ -136,24 +136,24 @@ fn fingerprint(key: &Key, now_ms: u64) -> u64 {
     settled(key, now_ms).fingerprint(b"key", now_ms)
 }
 
-/// A key incarnation without the version vector that it claims to have seen.
+/// A key generation without the version vector that it claims to have seen.
 type Content = (Tag, DeadlineRegister, Counter, AllMembers);
 
 /// Returns everything in a state except what it claims to have seen.
 fn content(key: &Key) -> Vec<Content> {
-    let of = |incarnation: &Incarnation| {
+    let of = |generation: &Generation| {
         let (set, hash) = (
-            incarnation.set().map(Set::without_context),
-            incarnation.members().map(Hash::without_context),
+            generation.set().map(Set::without_context),
+            generation.members().map(Hash::without_context),
         );
         let (sorted, list) = (
-            incarnation.members().map(SortedSet::without_context),
-            incarnation.members().map(List::without_context),
+            generation.members().map(SortedSet::without_context),
+            generation.members().map(List::without_context),
         );
         let members = (set, hash, sorted, list);
-        (incarnation.id(), *incarnation.deadline(), incarnation.counter().clone(), members)
+        (generation.id(), *generation.deadline(), generation.counter().clone(), members)
     };
-    key.incarnations().iter().map(of).collect()
+    key.generations().iter().map(of).collect()
 }
 
 /// Returns moments within and after the reach of the schedules' clocks.
@@ -263,13 +263,13 @@ proptest! {
         peers.finish();
         for node in &peers.nodes {
             prop_assert_eq!(&node.key, &whole);
-            for incarnation in node.key.incarnations() {
-                let digest = incarnation.set().map(Set::digest);
-                prop_assert_eq!(digest, incarnation.set().map(Set::digest_from_scratch));
-                let digest = incarnation.members().map(Hash::digest);
-                prop_assert_eq!(digest, incarnation.members().map(Hash::digest_from_scratch));
-                let digest = incarnation.members().map(SortedSet::digest);
-                prop_assert_eq!(digest, incarnation.members().map(SortedSet::digest_from_scratch));
+            for generation in node.key.generations() {
+                let digest = generation.set().map(Set::digest);
+                prop_assert_eq!(digest, generation.set().map(Set::digest_from_scratch));
+                let digest = generation.members().map(Hash::digest);
+                prop_assert_eq!(digest, generation.members().map(Hash::digest_from_scratch));
+                let digest = generation.members().map(SortedSet::digest);
+                prop_assert_eq!(digest, generation.members().map(SortedSet::digest_from_scratch));
             }
         }
         // Nodes have purged members that expired by their own clocks, so fingerprints agree from
@@ -340,7 +340,7 @@ proptest! {
                 let before = (living(&key, now_ms), fingerprint(&key, now_ms));
                 let tombstones = key.only_tombstones(now_ms);
                 let clean = (!key.has_tombstones(now_ms)).then(|| key.clone());
-                let ended: Vec<_> = key.incarnations().iter().map(|incarnation| incarnation.deadline().tag()).collect();
+                let ended: Vec<_> = key.generations().iter().map(|generation| generation.deadline().tag()).collect();
                 let ended = if whole { &ended[..] } else { &[] };
                 key.collect(now_ms, GcCycle(upto), |_| whole, ended);
                 prop_assert!(clean.is_none_or(|clean| key == clean));
@@ -371,7 +371,7 @@ fn write(ms: u64, node: u32, gc_cycle: u32) -> Write {
 }
 
 #[test]
-fn graves_of_a_later_generation_stay() {
+fn graves_of_a_later_gc_cycle_stay() {
     let mut key = Key::default();
     for name in [b"x", b"y", b"z"] {
         key.insert(&write(0, 1, 0), name, MemberDeadline::Keep);
@@ -409,7 +409,7 @@ fn reset_state_stays_until_the_whole_key_is_confirmed() {
     assert_eq!(told, key);
     key.collect(START_MS + 10, GcCycle(0), |_| true, &[]);
     assert!(!key.has_tombstones(START_MS + 10));
-    assert_eq!(key.incarnations()[0].counter().cells().len(), 1);
+    assert_eq!(key.generations()[0].counter().cells().len(), 1);
 }
 
 #[test]
@@ -420,20 +420,20 @@ fn what_is_past_stays_until_it_is_said_to_have_ended() {
         key.set_deadline(&write(ms + 1, 1, 0), Some(START_MS + expires_at_ms));
     }
     let ends: Vec<_> =
-        key.incarnations().iter().map(|incarnation| incarnation.deadline().tag()).collect();
-    let incarnations = |ms, ended: &[Tag]| {
+        key.generations().iter().map(|generation| generation.deadline().tag()).collect();
+    let generations = |ms, ended: &[Tag]| {
         let mut key = key.clone();
         key.collect(START_MS + ms, GcCycle(0), |_| true, ended);
-        key.incarnations().len()
+        key.generations().len()
     };
     assert_eq!(
-        incarnations(100_000, &[]),
+        generations(100_000, &[]),
         3,
         "others may have a later word on the end of any of them"
     );
-    assert_eq!(incarnations(60, &ends[..1]), 2);
-    assert_eq!(incarnations(60, &ends), 0);
-    assert_eq!(incarnations(45, &ends), 1, "what is not past stays");
+    assert_eq!(generations(60, &ends[..1]), 2);
+    assert_eq!(generations(60, &ends), 0);
+    assert_eq!(generations(45, &ends), 1, "what is not past stays");
 }
 
 /// Tombstones of a live member are dropped together with the other tombstones of the key.
@@ -483,7 +483,7 @@ fn fingerprints_tell_names_and_values_apart_and_stay_the_same_between_versions()
     assert_ne!(first, key.fingerprint(b"a", START_MS));
     let mut set = Key::default();
     set.insert(&write(0, 1, 0), b"x", MemberDeadline::Keep);
-    let (print, only) = (set.fingerprint(b"a", START_MS), &set.incarnations()[0]);
+    let (print, only) = (set.fingerprint(b"a", START_MS), &set.generations()[0]);
     let alone = only.set().expect("a set").fingerprint(only.id(), only.deadline(), b"a", START_MS);
     assert_eq!(print, alone, "the short way for a key that is a set alone");
     assert_eq!((first, print), (PRINT_OF_COUNTER, PRINT_OF_SET));

@@ -149,7 +149,7 @@ fn what_no_replica_can_say_is_refused() {
         (&[][..], "cut short"),
         (&[128], "cut short"),
         // A second flag byte that is empty, or that has the bit of an unknown type.
-        (&[128, 0], "an unknown kind of incarnation"),
+        (&[128, 0], "an unknown kind of generation"),
         (&[128, 128], "a data type of a later release"),
         // Limits are reset name by name, so they have no reset vector.
         (&[128, 16, 2], "an unknown kind of collection"),
@@ -159,11 +159,11 @@ fn what_no_replica_can_say_is_refused() {
         (&[8, 64, 1, 0, 0, 0, 0, 1, 255, 255, 255, 255, 16], "a cell out of range"),
         (&[8, 64, 2, 0, 0, 0, 0, 1, 128, 128, 1], "a cell out of range"),
         (&[16, 16], "an unknown kind of collection"),
-        (&[32 | 64], "an unknown kind of incarnation"),
+        (&[32 | 64], "an unknown kind of generation"),
         (&[2, 1], "an unknown replica"),
-        // A second incarnation that is not later than the first.
-        (&[32, 0], "incarnations out of order"),
-        (&[32 + 8, 0, 8, 0], "incarnations out of order"),
+        // A second generation that is not later than the first.
+        (&[32, 0], "generations out of order"),
+        (&[32 + 8, 0, 8, 0], "generations out of order"),
         // A counter cell in which more is reset than was counted.
         (&[8, 16, 8, 0, 0, 0, 0, 0, 0, 0, 0, 0, 5, 6], "a sum out of range"),
         // Members: more of them than there are bytes, a tombstone with a deadline, and a member

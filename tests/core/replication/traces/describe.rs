@@ -75,7 +75,7 @@ fn list(items: impl Iterator<Item = String>) -> String {
 
 /// The cells of a counter: for each replica what it has counted, and how much of that is reset.
 pub fn state(key: &Key) -> String {
-    let slots = key.incarnations().iter().flat_map(|life| life.counter().cells());
+    let slots = key.generations().iter().flat_map(|life| life.counter().cells());
     let slots = slots.map(|(replica, slot)| match slot.sums() {
         [added, _, 0, _] => format!("n{} +{added}", replica.node),
         [added, _, reset, _] => {

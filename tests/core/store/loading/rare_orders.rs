@@ -102,7 +102,7 @@ fn loading_a_renewed_key_sends_nothing_to_peers() {
 }
 
 #[test]
-fn a_deletion_replaces_a_causally_stable_incarnation() {
+fn a_deletion_replaces_a_causally_stable_generation() {
     let (key, run) = ((0, 0), |node, command| Step::Run { node, command });
     let (states, now_ms) = sent(&[
         run(0, Command::CountScore(key, 0, 1.0)),

@@ -4,7 +4,7 @@
 use super::super::keys::{KeyId, counter_of, show};
 use super::history::{Effect, EventId, History};
 use headcount_base::number::parse_i64;
-use headcount_crdt::{Counter, Incarnation, Key, Kind};
+use headcount_crdt::{Counter, Generation, Key, Kind};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
@@ -40,10 +40,10 @@ impl KeyContents {
     /// Reads a state. An error describes something impossible, such as an increment that was
     /// counted twice or a write that no command made. Nothing is known of a key with deadlines.
     pub fn of(history: &History, key_id: KeyId, key: &Key) -> Result<KeyContents, String> {
-        let read = match key.incarnations() {
+        let read = match key.generations() {
             _ if history.has_deadlines(key_id) => Ok(KeyContents::default()),
             [] => Ok(KeyContents::default()),
-            [incarnation] => read_incarnation(history, key_id, incarnation),
+            [generation] => read_generation(history, key_id, generation),
             _ => Err(format!("it has had no deadline, and is {key:?}")),
         };
         read.map_err(|error| format!("{}: {error}", show(key_id)))
@@ -100,14 +100,14 @@ pub fn member_of(history: &History, id: EventId) -> Option<u8> {
     }
 }
 
-fn read_incarnation(
+fn read_generation(
     history: &History,
     key_id: KeyId,
-    incarnation: &Incarnation,
+    generation: &Generation,
 ) -> Result<KeyContents, String> {
-    let (mut seen, counter) = (KeyContents::default(), counter_of(key_id, incarnation));
+    let (mut seen, counter) = (KeyContents::default(), counter_of(key_id, generation));
     read_counter(history, key_id, &counter, &mut seen)?;
-    if let Some(set) = incarnation.set() {
+    if let Some(set) = generation.set() {
         for (name, tag, _) in set.additions() {
             let member = *name.first().ok_or("a member has no name")?;
             let id = history.insert_of(key_id, member, tag.into());

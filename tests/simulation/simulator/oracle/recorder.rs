@@ -6,7 +6,7 @@ use super::super::keys::{KeyId, counter_of, show};
 use super::contents::{KeyContents, member_of};
 use super::history::{Effect, Event, EventId, History, Origin, WriteId};
 use headcount_base::Replica;
-use headcount_crdt::{Deadline, Incarnation, Key, Kind, MemberDeadline};
+use headcount_crdt::{Deadline, Generation, Key, Kind, MemberDeadline};
 use std::collections::BTreeSet;
 
 /// What a command, or a part of it, does to one key. Times are in Unix milliseconds.
@@ -41,7 +41,7 @@ struct Recorder<'a> {
     author: Author,
     key_id: KeyId,
     /// The state after the command. Only stamps are taken from it.
-    after: Option<&'a Incarnation>,
+    after: Option<&'a Generation>,
     /// The expected contents of the key, according to the semantics of the commands.
     contents: KeyContents,
 }
@@ -105,14 +105,14 @@ impl Recorder<'_> {
     }
 
     fn base_write_id(&self) -> Result<WriteId, String> {
-        let counter = self.after.map(|incarnation| counter_of(self.key_id, incarnation));
+        let counter = self.after.map(|generation| counter_of(self.key_id, generation));
         let base = counter.as_ref().and_then(|counter| counter.base().get());
         Ok(base.ok_or("the string that was set is missing")?.0.into())
     }
 
     fn addition_write_id(&self, member: u8) -> Result<WriteId, String> {
         let mut added =
-            self.after.and_then(Incarnation::set).into_iter().flat_map(|it| it.additions());
+            self.after.and_then(Generation::set).into_iter().flat_map(|it| it.additions());
         let own = added.find(|(name, tag, _)| {
             tag.replica == self.author.replica && name.first() == Some(&member)
         });
@@ -121,9 +121,9 @@ impl Recorder<'_> {
 
     /// A type, and the stamp at which the key has taken it on.
     fn created(&self, kind: Kind) -> Option<(Kind, u64)> {
-        let created = self.after.and_then(|incarnation| match kind {
-            Kind::String => Some(counter_of(self.key_id, incarnation).created()),
-            _ => incarnation.set().map(|set| set.created()),
+        let created = self.after.and_then(|generation| match kind {
+            Kind::String => Some(counter_of(self.key_id, generation).created()),
+            _ => generation.set().map(|set| set.created()),
         });
         Some((kind, created.unwrap_or_default().0))
     }

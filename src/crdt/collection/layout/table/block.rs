@@ -1,6 +1,6 @@
 //! The blocks of a member table. A block is a hash bucket: its members share the low bits of their
-//! hashes. Each [`record`] in a block is preceded by a *mark*: eight other bits of the hash, which
-//! spare a search most comparisons of names.
+//! hashes. Each [`record`] in a block is preceded by a *hash byte*: eight other bits of the hash,
+//! which spare a search most comparisons of names.
 
 use super::super::body::{self, PackedDot, PackedHeader};
 use super::super::counts::{NewCount, PackedCount, ROOM};
@@ -123,10 +123,10 @@ impl<V: Value> MemberBlock<V> {
     pub(crate) fn find(&self, hash: u64, is_it: impl Fn(&[u8]) -> bool) -> BlockPosition {
         // Each record tells where the next one begins, so their cache misses would not overlap.
         self.load();
-        let (records, mark, mut at) = (&*self.records, mark_of(hash), 0);
+        let (records, wanted, mut at) = (&*self.records, hash_byte(hash), 0);
         while at < records.len() {
             let end = part_at(records, at + 1).end;
-            if records[at] == mark && is_it(PackedRecord::at(records, at + 1).0.name()) {
+            if records[at] == wanted && is_it(PackedRecord::at(records, at + 1).0.name()) {
                 return BlockPosition::Record(at..end);
             }
             at = end;
@@ -331,12 +331,12 @@ impl<V: Value> MemberBlock<V> {
     }
 }
 
-fn mark_of(hash: u64) -> u8 {
+fn hash_byte(hash: u64) -> u8 {
     (hash >> 56) as u8
 }
 
-/// Encodes the mark and the record of a member. Returns `None` if the record would be too long, or
-/// if the member has a dead dot or a value without a packed form.
+/// Encodes the hash byte and the record of a member. Returns `None` if the record would be too
+/// long, or if the member has a dead dot or a value without a packed form.
 fn encode<V: Value>(
     hash: u64,
     name: &[u8],
@@ -347,7 +347,7 @@ fn encode<V: Value>(
         header.index_for(dot.replica)?;
     }
     let mut out = Scratch::new();
-    out.push(mark_of(hash));
+    out.push(hash_byte(hash));
     let body = |out: &mut Vec<u8>| body::append(out, member, header);
     record::append_up_to(RECORD_MAX, &mut out, name, |out| out.extend_from_slice(name), body)?;
     Some(out)

@@ -1,4 +1,4 @@
-//! Marks name the keys of a batch or an answer that multi-key commands have changed, so that
+//! Ties name the keys of a batch or an answer that multi-key commands have changed, so that
 //! receivers can keep these changes atomic (see `atomic_writes`).
 
 use super::batch::{DbKey, ReceivedState};
@@ -9,16 +9,16 @@ use super::vector::VersionVector;
 use headcount_crdt::Key;
 use serde::{Deserialize, Serialize};
 
-/// Maximum number of keys that the marks of a batch name. Beyond it, as after FLUSHALL, the batch
+/// Maximum number of keys that the ties of a batch name. Beyond it, as after FLUSHALL, the batch
 /// has none.
-pub(crate) const MARKED_MAX: usize = 10_000;
-/// The number that the marks of an answer have in place of a batch's. Batches begin with 1, so
-/// these marks never apply to a batch.
+pub(crate) const TIED_MAX: usize = 10_000;
+/// The number that the ties of an answer have in place of a batch's. Batches begin with 1, so
+/// these ties never apply to a batch.
 pub(crate) const OF_ANSWER: u64 = 0;
 
 /// Which keys of a batch were changed by multi-key commands.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Marks {
+pub struct Ties {
     /// Number of the batch, or [`OF_ANSWER`].
     seq: u64,
     /// Positions of the keys in the batch.
@@ -38,7 +38,7 @@ pub struct Marks {
 
 /// A state that was written atomically with others.
 #[derive(Debug)]
-pub(crate) struct Marked {
+pub(crate) struct Tied {
     pub(crate) key: DbKey,
     pub(crate) state: Key,
     /// How many nodes have forwarded the state since it was written or pulled.
@@ -47,8 +47,8 @@ pub(crate) struct Marked {
     pub(crate) is_new: bool,
 }
 
-impl Marks {
-    /// Marks the delta at a position of the batch.
+impl Ties {
+    /// Ties the delta at a position of the batch.
     pub(crate) fn add(&mut self, position: u32, hops: u8) {
         self.positions.push(position);
         self.hops.push(hops);
@@ -57,17 +57,17 @@ impl Marks {
     /// Returns the frame that has to precede batch `seq`; `None` if there is nothing to announce.
     #[must_use]
     pub(crate) fn into_frame(mut self, seq: u64) -> Option<EncodedFrame> {
-        if !(2..=MARKED_MAX).contains(&self.positions.len()) {
+        if !(2..=TIED_MAX).contains(&self.positions.len()) {
             (self.positions, self.hops) = (Vec::new(), Vec::new());
         }
-        self.shows_commands().then(|| Packet::Marks(Marks { seq, ..self }).to_frame())
+        self.shows_commands().then(|| Packet::Ties(Ties { seq, ..self }).to_frame())
     }
 
-    /// Returns the frame that has to precede an answer; `None` if there are too many marks. Without
-    /// that frame, all states of the answer count as marked.
+    /// Returns the frame that has to precede an answer; `None` if there are too many ties. Without
+    /// that frame, all states of the answer count as tied.
     pub(crate) fn into_answer_frame(self) -> Option<EncodedFrame> {
-        (self.positions.len() <= MARKED_MAX)
-            .then(|| Packet::Marks(Marks { seq: OF_ANSWER, ..self }).to_frame())
+        (self.positions.len() <= TIED_MAX)
+            .then(|| Packet::Ties(Ties { seq: OF_ANSWER, ..self }).to_frame())
     }
 
     /// Whether the states have a multi-key command, or a part of one.
@@ -75,12 +75,12 @@ impl Marks {
         self.positions.len() >= 2 || !self.needs.is_empty()
     }
 
-    /// Whether these are the marks of batch `seq`.
+    /// Whether these are the ties of batch `seq`.
     pub(crate) fn are_of(&self, seq: u64) -> bool {
         self.seq == seq
     }
 
-    /// Iterates over the marked states of the frame, each with the number of nodes that have
+    /// Iterates over the tied states of the frame, each with the number of nodes that have
     /// forwarded it.
     pub(crate) fn select<'s, 'f>(
         &self,
@@ -92,13 +92,13 @@ impl Marks {
         })
     }
 
-    /// Marks all of so many states.
-    pub(crate) fn all(count: u32) -> Marks {
-        Marks { positions: (0..count).collect(), ..Marks::default() }
+    /// Ties all of so many states.
+    pub(crate) fn all(count: u32) -> Ties {
+        Ties { positions: (0..count).collect(), ..Ties::default() }
     }
 }
 
-impl PacketBody<'_> for Marks {
+impl PacketBody<'_> for Ties {
     fn append_to(&self, packet: Vec<u8>) -> Vec<u8> {
         let hops = if self.hops.iter().all(|hops| *hops == 0) { &[] } else { &self.hops[..] };
         match (hops.is_empty(), self.needs.is_empty()) {
@@ -108,9 +108,9 @@ impl PacketBody<'_> for Marks {
         }
     }
 
-    fn read_from(mut fields: Fields<'_>) -> Option<Marks> {
-        let marks = fields.take()?;
+    fn read_from(mut fields: Fields<'_>) -> Option<Ties> {
+        let ties = fields.take()?;
         let hops = fields.take().unwrap_or_default();
-        Some(Marks { hops, needs: fields.take().unwrap_or_default(), ..marks })
+        Some(Ties { hops, needs: fields.take().unwrap_or_default(), ..ties })
     }
 }

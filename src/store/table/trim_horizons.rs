@@ -11,13 +11,13 @@ pub(crate) type TrimTimes = [u64; 3];
 
 /// A copy of the set, which readers of a history use without locking it.
 #[derive(Debug, Default)]
-pub(crate) struct TrimMarks([AtomicU64; 3]);
+pub(crate) struct TrimHorizons([AtomicU64; 3]);
 
-impl TrimMarks {
+impl TrimHorizons {
     /// The members that stand for these times: the number of the resolution, and the time.
     pub(crate) fn members(times: TrimTimes) -> impl Iterator<Item = Vec<u8>> {
-        let marked = (0..).zip(times).filter(|(_, at_ms)| *at_ms > 0);
-        marked.map(|(resolution, at_ms)| [&[resolution], &at_ms.to_be_bytes()[..]].concat())
+        let trimmed = (0..).zip(times).filter(|(_, at_ms)| *at_ms > 0);
+        trimmed.map(|(resolution, at_ms)| [&[resolution], &at_ms.to_be_bytes()[..]].concat())
     }
 
     /// Follows a change of the set. Several recorders may have added to it.
@@ -35,12 +35,13 @@ impl TrimMarks {
     }
 
     pub(super) fn set(&self, times: TrimTimes) {
-        self.0.iter().zip(times).for_each(|(mark, at_ms)| mark.store(at_ms, Relaxed));
+        self.0.iter().zip(times).for_each(|(horizon, at_ms)| horizon.store(at_ms, Relaxed));
     }
 
-    /// The marked times. One in the future was written by a wrong clock, and is ignored.
+    /// The trimmed times. One in the future was written by a wrong clock, and is ignored.
     pub(crate) fn get(&self, now_ms: u64) -> TrimTimes {
-        let past = |mark: &AtomicU64| Some(mark.load(Relaxed)).filter(|at_ms| *at_ms <= now_ms);
-        self.0.each_ref().map(|mark| past(mark).unwrap_or(0))
+        let past =
+            |horizon: &AtomicU64| Some(horizon.load(Relaxed)).filter(|at_ms| *at_ms <= now_ms);
+        self.0.each_ref().map(|horizon| past(horizon).unwrap_or(0))
     }
 }

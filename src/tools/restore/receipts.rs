@@ -1,9 +1,10 @@
 //! Keeps a backup from counting twice in a cluster into which it has been restored before.
 //!
 //! `--lost` is right only for nodes that have never had the backup's keys, and they cannot tell
-//! once they have dropped their tombstones. So a complete restore leaves a mark in the cluster. An
-//! interrupted one leaves none, because its repetition needs `--lost` for the remaining keys.
-//! `--new` leaves its mark first, because a merge would count each key that it has written twice.
+//! once they have dropped their tombstones. So a complete restore leaves a receipt in the cluster.
+//! An interrupted one leaves none, because its repetition needs `--lost` for the remaining keys.
+//! `--new` leaves its receipt first, because a merge would count each key that it has written
+//! twice.
 
 use crate::backup::BackupError;
 use crate::cli::RestoreOptions;
@@ -12,19 +13,19 @@ use headcount_client::Reply;
 use headcount_log::FileHeader;
 use headcount_resp::KnownError;
 
-/// The marks of one backup.
-pub(super) struct Marks<'o> {
+/// The receipts of one backup.
+pub(super) struct Receipts<'o> {
     backup: String,
     options: &'o RestoreOptions,
 }
 
-/// Stand for a group in the marks of a restore without `--group`, and of every restore.
+/// Stand for a group in the receipts of a restore without `--group`, and of every restore.
 const ALL_GROUPS: &str = "*";
 const ANY_GROUP: &str = "?";
 
-impl<'o> Marks<'o> {
-    pub(super) fn of(header: &FileHeader, options: &'o RestoreOptions) -> Marks<'o> {
-        Marks { backup: format!("{}-{:x}", header.number, header.salt), options }
+impl<'o> Receipts<'o> {
+    pub(super) fn of(header: &FileHeader, options: &'o RestoreOptions) -> Receipts<'o> {
+        Receipts { backup: format!("{}-{:x}", header.number, header.salt), options }
     }
 
     /// Records this restore.
@@ -67,7 +68,7 @@ pub(super) enum Way {
     Overwritten = 1,
 }
 
-/// Sends BACKUP.RESTORED. A server of 0.5.0 keeps no marks.
+/// Sends BACKUP.RESTORED. A server of 0.5.0 keeps no receipts.
 fn send(runner: &mut dyn CommandRunner, arguments: &[&[u8]]) -> Result<Reply, BackupError> {
     match ask(runner, &[&[&b"BACKUP.RESTORED"[..]], arguments].concat())? {
         Reply::Error(text) if KnownError::UnknownCommand.matches(&text) => Ok(Reply::Null),

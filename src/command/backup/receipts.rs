@@ -1,4 +1,4 @@
-//! BACKUP.RESTORED: reads and sets the marks of completed restores.
+//! BACKUP.RESTORED: reads and sets the receipts of completed restores.
 
 use super::{BASE, WRITES, check_writes_all};
 use crate::table::{Command, Flags};
@@ -10,18 +10,18 @@ pub(super) const RESTORED: Command = Command {
     flags: WRITES.or(Flags::DENYOOM),
     since: "headcount 0.6",
     summary: "Reads or records that a backup was restored here. `headcount restore` sends it.",
-    syntax: "mark [SET]",
+    syntax: "receipt [SET]",
     run: restored,
     ..BASE
 };
 
 fn restored(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     check_writes_all(call)?;
-    let (marks, now_ms) = (call.node.keyspace.restore_marks(), call.now_ms());
+    let (receipts, now_ms) = (call.node.keyspace.restore_receipts(), call.now_ms());
     match call.args.get(2) {
-        None => call.reply.integer(marks.contains(&call.args[1], now_ms).into()),
+        None => call.reply.integer(receipts.contains(&call.args[1], now_ms).into()),
         Some(option) if option.eq_ignore_ascii_case(b"set") && call.args.len() == 3 => {
-            marks.add(&call.args[1], now_ms);
+            receipts.add(&call.args[1], now_ms);
             call.thread_stats.changed();
             call.reply.ok();
         }

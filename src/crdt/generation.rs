@@ -1,4 +1,4 @@
-//! One incarnation of a key: what was written to it between two expiries.
+//! One generation of a key: what was written to it between two expiries.
 
 use super::{
     Collection, Collections, Counter, DeadlineRegister, Due, GcCycle, Kind, Set, Tombstones, Value,
@@ -6,26 +6,26 @@ use super::{
 };
 use headcount_base::{Stamp, Tag};
 
-/// An incarnation of a key: a deadline, and a state for each type.
+/// A generation of a key: a deadline, and a state for each type.
 ///
-/// The deadline applies to everything in the incarnation, including increments from nodes that had
+/// The deadline applies to everything in the generation, including increments from nodes that had
 /// not received the deadline. Whatever is written after the deadline belongs to another
-/// incarnation.
+/// generation.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Incarnation {
+pub struct Generation {
     pub(super) id: Tag,
     pub(super) deadline: DeadlineRegister,
     pub(super) counter: Counter,
     pub(super) collections: Collections,
 }
 
-impl Incarnation {
-    pub(crate) fn new(id: Tag) -> Incarnation {
+impl Generation {
+    pub(crate) fn new(id: Tag) -> Generation {
         let (deadline, counter) = (DeadlineRegister::default(), Counter::default());
-        Incarnation { id, deadline, counter, collections: Collections::default() }
+        Generation { id, deadline, counter, collections: Collections::default() }
     }
 
-    /// The tag of the deadline at which the previous incarnation expired, or `Tag::NEVER` for the
+    /// The tag of the deadline at which the previous generation expired, or `Tag::NEVER` for the
     /// first.
     pub fn id(&self) -> Tag {
         self.id
@@ -56,7 +56,7 @@ impl Incarnation {
         self.deadline.is_past(now_ms)
     }
 
-    /// Whether the incarnation is part of a delta and contains no update.
+    /// Whether the generation is part of a delta and contains no update.
     pub fn reports_nothing(&self) -> bool {
         self.deadline == DeadlineRegister::default()
             && self.counter == Counter::default()
@@ -67,7 +67,7 @@ impl Incarnation {
         self.counter == Counter::default() && self.collections == Collections::default()
     }
 
-    /// The stamp of the string that this incarnation of a delta leaves out
+    /// The stamp of the string that this generation of a delta leaves out
     /// ([`Key::omit_strings`](crate::Key::omit_strings)).
     pub fn omitted_string(&self) -> Option<Stamp> {
         let created = self.counter.created();
@@ -90,14 +90,14 @@ impl Incarnation {
         self.collections.each_mut().for_each(|members| members.reset(tombstones));
     }
 
-    /// Like [`Incarnation::reset`], in a short time even if there are many members.
+    /// Like [`Generation::reset`], in a short time even if there are many members.
     pub(super) fn delete(&mut self, write: &Write) {
         self.collections.each_mut().for_each(|members| members.reset_if_large(write));
         self.reset(write.tombstones);
     }
 
     /// Merges the state of another replica. Returns false if it is a delta with a causal gap.
-    pub(super) fn merge(&mut self, other: &Incarnation, tombstones: Tombstones) -> bool {
+    pub(super) fn merge(&mut self, other: &Generation, tombstones: Tombstones) -> bool {
         self.deadline.merge(&other.deadline);
         self.counter.merge_with_overlays(&other.counter, tombstones);
         self.collections.merge(&other.collections, tombstones)
@@ -113,7 +113,7 @@ impl Incarnation {
         self.counter.has_value() || self.collections.each().any(|(_, members)| !members.is_empty())
     }
 
-    /// Whether [`Incarnation::collect`] could drop anything, or the whole incarnation is empty and
+    /// Whether [`Generation::collect`] could drop anything, or the whole generation is empty and
     /// can be dropped.
     pub(super) fn has_tombstones(&self, now_ms: u64) -> bool {
         self.counter.has_tombstones()
@@ -124,12 +124,12 @@ impl Incarnation {
             || !(self.has_value() || self.expires_later(now_ms))
     }
 
-    /// Whether the incarnation has a deadline in the future.
+    /// Whether the generation has a deadline in the future.
     pub(super) fn expires_later(&self, now_ms: u64) -> bool {
         self.deadline.at_ms().is_some_and(|at_ms| at_ms > now_ms)
     }
 
-    /// A hash that changes whenever more is reset. It is 0 if the incarnation is live and nothing
+    /// A hash that changes whenever more is reset. It is 0 if the generation is live and nothing
     /// is reset. Tombstones of members are left out.
     pub(super) fn tombstones_hash(&self) -> u64 {
         let marks = self

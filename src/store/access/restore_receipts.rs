@@ -1,4 +1,4 @@
-//! The marks by which `headcount restore` knows that a backup was restored here before. They are
+//! The receipts by which `headcount restore` knows that a backup was restored here before. They are
 //! the members of a set in a hidden database, so they are replicated and stored like any key.
 
 use super::Missing;
@@ -12,27 +12,27 @@ fn name() -> Vec<u8> {
     [INTERNAL, b" of restores"].concat()
 }
 
-/// The marks of restores. The caller holds no key.
+/// The receipts of restores. The caller holds no key.
 #[derive(Clone, Copy)]
-pub struct RestoreMarks<'k> {
+pub struct RestoreReceipts<'k> {
     pub(super) keyspace: &'k Keyspace,
 }
 
-impl RestoreMarks<'_> {
-    pub fn contains(self, mark: &[u8], now_ms: u64) -> bool {
+impl RestoreReceipts<'_> {
+    pub fn contains(self, receipt: &[u8], now_ms: u64) -> bool {
         let name = name();
         let set = KeyRef::new(TOKENS, &name);
         // Opening the key would create the database.
         self.keyspace.is_in_use(TOKENS) && {
             let keys = self.keyspace.open(set, Mode::Exclusive, now_ms);
-            matches!(keys.members::<()>(set), Ok(Some(all)) if all.contains(mark))
+            matches!(keys.members::<()>(set), Ok(Some(all)) if all.contains(receipt))
         }
     }
 
-    pub fn add(self, mark: &[u8], now_ms: u64) {
+    pub fn add(self, receipt: &[u8], now_ms: u64) {
         let name = name();
         let set = KeyRef::new(TOKENS, &name);
         let mut keys = self.keyspace.open(set, Mode::Exclusive, now_ms);
-        _ = keys.edit_set(set, Missing::Create, |all| all.insert(mark, MemberDeadline::Keep));
+        _ = keys.edit_set(set, Missing::Create, |all| all.insert(receipt, MemberDeadline::Keep));
     }
 }
