@@ -140,7 +140,8 @@ impl Leadership {
         let as_candidate = (me, self.own_service(), merit);
         let own = self.election.own(as_candidate, &peers);
         let is_me = |choice: Option<Choice>| choice.is_some_and(|it| it.node == me);
-        let mut choice = Election::choose(me, own, &peers);
+        let may_succeed = |node| self.has_late_writes_of(node, facts, &mut effects, now);
+        let mut choice = Election::choose(me, own, &peers, may_succeed);
         effects.append(self.review_tenure(keyspace, (is_me(choice), &peers), (facts, rng), now));
         // A primary that hands over keeps its followers until they have confirmed its last probe.
         if self.quorum.tenure.is_some() {

@@ -93,6 +93,22 @@ impl Leadership {
             tenure.is_established() && is_none_removed && peers.iter().all(is_fetched);
     }
 
+    /// Whether this node, as a primary, has merged all that a follower had when it voted. The
+    /// follower may be a deposed primary. Its late writes must not arrive during a hand-over,
+    /// because only a primary that serves keeps them from hiding answered ones (Q9).
+    pub(super) fn has_late_writes_of(
+        &mut self,
+        node: NodeId,
+        facts: Facts,
+        effects: &mut Effects,
+        now: Now,
+    ) -> bool {
+        let tenure = self.quorum.majority_tenure_mut().filter(|it| it.is_established());
+        tenure.is_none_or(|it| {
+            it.data_of_mut(node).is_some_and(|data| facts.has_fetched((node, data), effects, now))
+        })
+    }
+
     /// Whether no majority has answered for too long. The limit is longer if a majority has working
     /// disks, because those nodes may only be busy.
     pub(super) fn is_tenure_overdue(&self, peers: &[&RosterEntry], facts: Facts, now: Now) -> bool {

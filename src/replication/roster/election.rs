@@ -81,11 +81,13 @@ impl Election {
         Some(Choice { node, claim, merit, seniority, contact: Contact::Connected })
     }
 
-    /// Chooses among this node, its peers, and the nodes that these follow.
+    /// Chooses among this node, its peers, and the nodes that these follow. A primary hands over to
+    /// an equally healthy node only if `may_succeed` is true of that node.
     pub(crate) fn choose(
         me: NodeId,
         own: Option<Choice>,
         peers: &[&RosterEntry],
+        mut may_succeed: impl FnMut(NodeId) -> bool,
     ) -> Option<Choice> {
         let direct = || peers.iter().filter_map(|peer| peer.candidate());
         let relayed = connected_choices(peers).filter_map(|(_, choice)| {
@@ -99,8 +101,11 @@ impl Election {
             return Some(first);
         }
         // A primary does not hand over for seniority alone.
-        let is_better =
-            |it: &Choice| it.contact == Contact::Connected && it.merit.key() < first.merit.key();
+        let is_better = |it: &Choice| {
+            it.contact == Contact::Connected
+                && it.merit.key() < first.merit.key()
+                && (it.merit.condition < first.merit.condition || may_succeed(it.node))
+        };
         best(direct().filter(is_better)).or(Some(first))
     }
 
