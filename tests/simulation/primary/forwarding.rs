@@ -211,8 +211,10 @@ fn reclaim_pops(world: &mut Cluster, at: usize) -> Vec<Request> {
             now,
         )
     });
-    let elements = elements.expect("a node").expect("a primary");
     world.servers[at].pops.confirm(group, &delivered);
+    // A tenure from before `primary-quorum` was set serves until the next review, and reclaims
+    // nothing.
+    let elements = elements.expect("a node").unwrap_or_default();
     let request = |(element, verdict): (PoppedElement, Verdict)| {
         let PopSource::List { value, .. } = &element.source else { unreachable!("no sorted set") };
         let stage = Stage::Reclaimed(world.request_probe(at), verdict);
