@@ -339,3 +339,17 @@ fn a_forwarded_entry_does_not_change_what_a_group_has_read() {
     ];
     replay(&STREAMS, 10_000_212, &steps);
 }
+
+/// A field has expired on node 1 when node 2 compares digests with it. A concurrent write revives
+/// the field before node 2 asks for tombstones.
+#[test]
+fn a_field_that_is_revived_in_a_round_reaches_the_asking_node() {
+    let typed = |dice| Command::Typed { key_id: 31, dice, ttl_max_ms: 1_500 };
+    let steps = [
+        (1_801, Action::Command(1, typed(7_937_006_055_913_254_479))),
+        (2_810, Action::Command(2, typed(1_155_083_629_840_079_299))),
+        (2_848, Action::Command(1, typed(2_594_706_512_814_965_869))),
+    ];
+    replay(&TYPES_MISSED, 102_476_234, &steps);
+    assert_eq!(run(&TYPES_MISSED.plan(102_476_234)).err(), None);
+}

@@ -62,7 +62,15 @@ impl<V: Value> Member<V> {
         let set = Tag::new(dot.expiry().set_at, dot.replica);
         let is_later = |base: Tag| (base.stamp, base.replica.node) > (set.stamp, set.replica.node);
         dot.expiry().had_passed_at(self.last_addition())
-            || latest.deadline_ms().is_none() && self.value.clearing_write().is_some_and(is_later)
+            || latest.deadline_ms().is_none() && self.clearing_hset().is_some_and(is_later)
+    }
+
+    /// The tag of the value's last write, unless that has kept the deadline, as with KEEPTTL. The
+    /// dot of such a write repeats an earlier stamp.
+    fn clearing_hset(&self) -> Option<Tag> {
+        let has_kept = |dot: &&Dot| dot.expiry().is_stamped() && dot.expiry().set_at < dot.stamp;
+        let base = self.value.clearing_write()?;
+        self.dots().iter().filter(has_kept).all(|dot| dot.tag() != base).then_some(base)
     }
 
     /// The first offer that may be meant for this member, and that changes its `expiry`.

@@ -186,6 +186,17 @@ impl<V: Value> Member<V> {
         (merged(self) != merged(&ended) && !is_planted!(ExpiredMemberJoinsNew)).then_some(ended)
     }
 
+    /// Returns an empty amendment if `theirs` revives this expired member and lacks a part of it.
+    /// So the member is sent to peers: a round that is under way has it in no digest, and will find
+    /// no tombstone of it either.
+    fn revived_by(&self, theirs: &Member<V>) -> Option<Member<V>> {
+        let expired_ms = self.deadline_ms().filter(|_| self.is_live())?;
+        let mut merged = self.clone();
+        merged.merge(theirs);
+        let is_renewed = merged.deadline_ms().is_none_or(|at_ms| at_ms > expired_ms);
+        (merged.is_live() && is_renewed && merged != *theirs).then(Member::default)
+    }
+
     /// Returns what `theirs` has reset of this live member, by a deadline that was renewed here.
     fn restored_for(&self, theirs: &Member<V>, now_ms: u64) -> Option<Member<V>> {
         let (end_ms, set_at) =
@@ -230,7 +241,8 @@ impl<V: Value> Collection<V> {
     /// What has to be merged into a member before `theirs` is. Expired members must be purged.
     fn amendment(&self, name: &[u8], theirs: &Member<V>, now_ms: u64) -> Option<Member<V>> {
         if let Some(Tombstone { member: mine, .. }) = self.tombstones.get(name) {
-            return mine.ended_before(theirs).or_else(|| theirs.unrestored_by(&mine));
+            let reset = mine.ended_before(theirs).or_else(|| theirs.unrestored_by(&mine));
+            return reset.or_else(|| mine.revived_by(theirs));
         }
         let may_conflict =
             theirs.is_recreated() || self.has_reset_parts() && theirs.partly_reset() > 0;

@@ -2,8 +2,9 @@
 
 use super::dots::{Dot, DotState, Dots};
 use super::member::Member;
-use super::{Collection, MemberDeadline, Series, Structured, Tombstone, Value};
+use super::{Collection, Expiry, MemberDeadline, Series, Structured, Tombstone, Value};
 use crate::{ReplicaMap, Tombstones, Write};
+use headcount_base::Stamp;
 
 impl<V: Value> Collection<V> {
     /// Changes the value of a member by `edit`, which must leave it live, and adds the member if it
@@ -131,9 +132,18 @@ impl<V: Value> Member<V> {
         let before = match is_live {
             false if !self.is_blank() => self.create(edit),
             _ => {
-                let before = self.expiry();
+                let (before, base) = (self.expiry(), self.value.clearing_write());
                 edit(&mut self.value);
-                before
+                // Without a stamp, a write with KEEPTTL would look like an HSET that clears
+                // deadlines.
+                let is_kept =
+                    matches!(deadline, MemberDeadline::Keep | MemberDeadline::Repeat(None));
+                let needs_stamp =
+                    is_kept && is_live && before == Expiry::NONE && write.stamps_deadlines;
+                match needs_stamp && self.value.clearing_write() != base {
+                    true => Expiry { at_ms: None, set_at: base.map_or(Stamp(1), |it| it.stamp) },
+                    false => before,
+                }
             }
         };
         if write.tombstones == Tombstones::Drop {
