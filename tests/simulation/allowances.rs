@@ -3,7 +3,7 @@
 use crate::simulator::allowances::Allowance::{self, *};
 use crate::simulator::allowances::census::{self, Census};
 use crate::simulator::allowances::{Series, Tolerance, Usage};
-use crate::simulator::plan::{Action, Command, Fault, Plan, Setting};
+use crate::simulator::plan::{Action, Command, Fault, Plan, Setting, Step};
 use crate::simulator::profile::Profile;
 use crate::simulator::runner::{explore_by, run, run_without_budgets};
 use std::collections::BTreeMap;
@@ -50,11 +50,13 @@ fn cut_off(seed: u64, writes: u64, last: Fault) -> Plan {
 
 const WIPE: Fault = Fault::Wipe { node: 0 };
 
-/// A node sets one key `writes` times, and loses its data while these writes are on their way.
+/// A node sets one key `writes` times. It loses its data while these writes are on their way, and
+/// so does the only node that they reach.
 fn in_flight(writes: u64) -> Plan {
     let mut plan = cut_off(0, writes, WIPE);
-    plan.steps.remove(0);
+    plan.steps[0].action = Action::Fault(Fault::Split { side: 3 });
     plan.steps.iter_mut().last().into_iter().for_each(|wipe| wipe.at_ms += 150);
+    plan.steps.push(Step { at_ms: 3_500, action: Action::Fault(Fault::Wipe { node: 1 }) });
     let (delay_ms, buffer_bytes, window_bytes) = ((200, 200), 100_000, 100_000);
     Plan { setting: Setting { delay_ms, buffer_bytes, window_bytes, ..plan.setting }, ..plan }
 }

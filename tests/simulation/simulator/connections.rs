@@ -6,7 +6,7 @@ use super::world::{Event, World};
 use headcount_base::NodeId;
 use headcount_replication::batch::split_batch;
 use headcount_replication::message::{EmptyBatches, KIND_BATCH, KIND_EMPTY_BATCHES};
-use headcount_replication::{ConnectionId, InputFault, PeerFrame};
+use headcount_replication::{Affected, ConnectionId, InputFault, PeerFrame};
 
 /// Maximum size of a frame. All keys of a run together, with their tombstones, are smaller.
 const FRAME_BYTES_MAX: usize = 100_000;
@@ -123,15 +123,21 @@ impl World {
             }
             return received.map(drop).map_err(|fault| fault.to_string());
         }
-        if let (KIND_BATCH, Ok(_)) = (kind, &received)
+        let number = process.number;
+        if let (KIND_BATCH, Ok(affected)) = (kind, &received)
             && let Ok((head, _)) = split_batch(&frame.payload)
         {
-            self.survival.note_batch(process.number, head.epoch, head.seq);
+            self.survival.note_batch(number, head.epoch, head.seq);
+            // A frame that is held back affects all peers, and may never be merged.
+            let from = self.network.connections.get(&connection_id).map(|it| it.dialler);
+            if let Some(from) = from.filter(|_| *affected == Affected::Sender) {
+                self.note_merged((from, to), head.epoch, head.seq);
+            }
         }
         if let (KIND_EMPTY_BATCHES, Ok(_)) = (kind, &received)
             && let Some(empty) = EmptyBatches::read(&frame.payload)
         {
-            self.survival.note_batch(process.number, empty.epoch, empty.last);
+            self.survival.note_batch(number, empty.epoch, empty.last);
         }
         if len > FRAME_BYTES_MAX + self.token_bytes {
             // No run writes that much data, so something accumulates.

@@ -51,6 +51,9 @@ pub struct Log {
     pub redo: Option<RedoWriter<Vec<u8>>>,
     /// An earlier content of the redo file, which the kernel has written to the disk.
     stale_redo: Vec<u8>,
+    /// The last drains that `stale_redo` and the groups of records may have.
+    stale_drain: u64,
+    taken_drain: u64,
     /// Whether a write or sync has failed, after which the kernel may have dropped pages.
     has_failed: bool,
     /// The payload of all records that were taken from the engine.
@@ -65,6 +68,14 @@ pub struct Appended {
     record: Option<u64>,
     pub drain: u64,
     pub last_stamp: u64,
+}
+
+/// What a disk has of the writes of a process that has ended, beyond the durable ones.
+pub enum Remains {
+    /// All that the process has handed to the kernel.
+    All,
+    /// Any part of the drains up to this one, and none of the later ones.
+    AtMost(u64),
 }
 
 impl Disk {
@@ -163,6 +174,8 @@ impl Log {
             snapshot: None,
             redo: None,
             stale_redo: Vec::new(),
+            stale_drain: 0,
+            taken_drain: 0,
             has_failed: false,
             taken_bytes: 0,
             random,
@@ -176,10 +189,11 @@ impl Log {
             Some(RedoWriter::new(memory, identity, self.random.next(), self.writer.written()));
     }
 
-    /// Lets the kernel write the redo file to the disk, now and then.
-    pub fn write_back(&mut self) {
+    /// Lets the kernel write the redo file to the disk, now and then. The file has the drains up to
+    /// `drain`.
+    pub fn write_back(&mut self, drain: u64) {
         if let Some(redo) = self.redo.as_ref().filter(|_| self.random.chance(300)) {
-            self.stale_redo = redo.memory().to_vec();
+            (self.stale_redo, self.stale_drain) = (redo.memory().to_vec(), drain);
         }
     }
 
@@ -205,6 +219,7 @@ impl Log {
         let RecordGroup { number, records, .. } = group;
         self.taken_bytes += records.iter().map(|it| it.payload.len() as u64).sum::<u64>();
         self.rest.extend(records);
+        self.taken_drain = drain;
         self.groups.push_back(Appended { group: number, record: None, drain, last_stamp });
         self.append();
         if self.random.chance(300) {
@@ -271,8 +286,8 @@ impl Log {
     }
 
     /// Ends the process in the middle of a commit, so that its engine does not learn what became
-    /// durable. Returns whether all that the process has handed to the kernel must have survived.
-    pub fn end(mut self, disk: &mut Disk) -> bool {
+    /// durable.
+    pub fn end(mut self, disk: &mut Disk) -> Remains {
         let fuse = Some(1 + self.random.below(12));
         self.storage.set_faults(Faults { fuse, ..Faults::default() });
         // A kill makes no sync fail.
@@ -286,10 +301,15 @@ impl Log {
         let mut random = self.random.clone();
         let (redo, has_failed) = (self.redo.take(), self.has_failed);
         let stale_redo = std::mem::take(&mut self.stale_redo);
+        let at_most = Remains::AtMost(self.taken_drain.max(self.stale_drain));
         drop(self);
         let crashes = disk.end(&mut random);
-        let Some(redo) = redo else { return false };
+        let Some(redo) = redo else { return at_most };
         disk.redo = if crashes { stale_redo } else { redo.memory().to_vec() };
-        !crashes && !has_failed
+        match (crashes, has_failed) {
+            (true, _) => at_most,
+            (false, true) => Remains::AtMost(u64::MAX),
+            (false, false) => Remains::All,
+        }
     }
 }

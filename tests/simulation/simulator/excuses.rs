@@ -2,11 +2,11 @@
 //! events.
 
 use super::allowances::Allowance;
-use super::keys::{KeyId, is_typed};
-use super::oracle::{Effect, EventId, KeyContents};
+use super::keys::KeyId;
+use super::node::Node;
+use super::oracle::{Effect, EventId};
 use super::plan::NodeIndex;
 use super::reading::state;
-use super::types::witnessed;
 use super::world::World;
 use headcount_base::NodeId;
 use headcount_replication::Status;
@@ -90,21 +90,12 @@ impl World {
 
     /// The writes that a running node has of a key.
     pub fn events_at(&self, node: NodeIndex, key_id: KeyId) -> BTreeSet<EventId> {
-        let Some(process) = &self.nodes[node].process else { return BTreeSet::new() };
-        let wall_ms = self.now(node).wall_ms;
-        if is_typed(key_id) {
-            let seen = witnessed(&self.history, &process.keyspace, key_id, wall_ms.get());
-            return seen.into_iter().flatten().collect();
-        }
-        let key = state(&process.keyspace, key_id, wall_ms.get());
-        let contents = KeyContents::of(&self.history, key_id, &key).unwrap_or_default();
-        contents.events()
+        self.shown_events(node, key_id).unwrap_or_default()
     }
 
     /// Records the keys of which a group may lose its last copy, because this node loses its data
     /// after the others did. To be called before it does, if its process is running.
     pub fn note_emptied(&mut self, node: NodeIndex) {
-        let is_divided = self.plan.setting.groups.iter().any(|group| *group != 0);
         let group = self.group_of(node);
         let others = (0..self.nodes.len()).filter(|at| *at != node && self.group_of(*at) == group);
         let others: Vec<NodeIndex> = others.collect();
@@ -118,15 +109,30 @@ impl World {
         };
         let is_exposed = |key_id: &KeyId| {
             let own = state_at(node, *key_id);
-            own.is_none() || others.iter().all(|other| state_at(*other, *key_id) != own)
+            // A node that has nothing of a key cannot lose its last copy.
+            own.as_ref().is_none_or(|(_, stamp)| {
+                stamp.0 > 0 && others.iter().all(|other| state_at(*other, *key_id) != own)
+            })
         };
-        let mut exposed = Vec::new();
-        let is_last = is_divided && !others.iter().any(is_whole);
-        if is_last {
-            let key_ids = self.history.key_ids().filter(is_exposed);
-            exposed.extend(key_ids.flat_map(|key_id| self.history.of(key_id).map(|(id, _)| id)));
-        }
+        let is_last = self.is_divided() && !others.iter().any(is_whole);
+        let key_ids = Vec::from_iter(self.history.key_ids().filter(|it| is_last && is_exposed(it)));
+        let events = |key_id: &KeyId| self.history.of(*key_id).map(|(id, _)| id);
+        let exposed = key_ids.iter().flat_map(events).collect();
+        let vanished = key_ids.iter().filter(|it| self.has_only_copy(node, **it)).flat_map(events);
+        let vanished = Vec::from_iter(vanished);
+        self.survival.vanished.extend(vanished);
         self.survival.note_emptied(node, is_last.then_some(exposed));
+    }
+
+    /// Whether a running node has a key that no other running node has, and that is not on its way.
+    fn has_only_copy(&self, node: NodeIndex, key_id: KeyId) -> bool {
+        let has_key = |node: &&Node| {
+            let (wall_ms, mut running) = (node.now(self.now_ms).wall_ms, node.process.iter());
+            running.any(|it| !state(&it.keyspace, key_id, wall_ms.get()).generations().is_empty())
+        };
+        let mut connections = self.network.connections.values().filter(|it| it.dialler == node);
+        self.nodes.iter().filter(has_key).map(|it| it.index).eq([node])
+            && connections.all(|it| it.flights.is_empty())
     }
 
     /// Records the running nodes that this one has not known for two looks in a row. It may collect

@@ -1,7 +1,7 @@
 //! Faults in the simulated cluster, and actions of operators.
 
 use super::allowances::Allowance;
-use super::disk::{Disk, Log};
+use super::disk::{Disk, Log, Remains};
 use super::network::Side;
 use super::node::Process;
 use super::plan::{Fault, NodeIndex};
@@ -98,8 +98,12 @@ impl World {
         if is_new {
             self.memories.push(MemoryFate::default());
             node.memory = self.memories.len();
+        } else {
+            // The disk may have keys that the node had dropped.
+            self.survival.vanished.clear();
         }
         self.add_boot(index);
+        self.look_for_last_states(index);
         self.note(|| format!("node {index} starts as process {number}"));
         self.at(self.now_ms, Event::Wake(index));
         if !self.is_watched() {
@@ -124,6 +128,7 @@ impl World {
             progress: process.engine.handles().progress,
             met: BTreeMap::new(),
             kept_drain: None,
+            lost_after: None,
             has_touched_pair: false,
             retried_ms: 0,
             retried_max_ms: 0,
@@ -135,12 +140,14 @@ impl World {
         if self.nodes[index].process.is_none() {
             return Ok(());
         }
-        self.look_for_witnesses(index)?;
+        self.look_for_witnesses(index, true)?;
         let has_log = |process: &Process| process.log.is_some() && process.keeps_log;
         if !keeps || !self.nodes[index].process.as_ref().is_some_and(has_log) {
             self.note_emptied(index);
         }
         self.resume(index);
+        self.note_last_states(index);
+        let sent = self.sent_until(index);
         let node = &mut self.nodes[index];
         let Some(process) = node.process.take() else { return Ok(()) };
         self.statistics.ended_log_bytes += process.log.as_ref().map_or(0, |log| log.taken_bytes);
@@ -148,8 +155,12 @@ impl World {
         match (&mut node.disk, process.log) {
             (Some(disk), Some(log)) if keeps => {
                 let durable = if disk.process == number { disk.drain } else { 0 };
-                if log.end(disk) && process.acknowledged > durable {
-                    (disk.process, disk.drain) = (number, process.acknowledged);
+                match log.end(disk) {
+                    Remains::All if process.acknowledged > durable => {
+                        (disk.process, disk.drain) = (number, process.acknowledged);
+                    }
+                    Remains::All => {}
+                    Remains::AtMost(drain) => self.boots[number].lost_after = Some((drain, sent)),
                 }
             }
             _ => node.disk = None,
@@ -223,7 +234,7 @@ impl World {
         if self.nodes[index].copy.is_none() {
             return Ok(());
         }
-        self.look_for_witnesses(index)?;
+        self.look_for_witnesses(index, true)?;
         self.note_emptied(index);
         self.end(index, true)?;
         self.memories[self.nodes[index].memory - 1].is_lost = true;

@@ -83,7 +83,7 @@ impl World {
     /// The node that executes a client's command, which a node of another group forwards; `None`
     /// if no such node can be reached.
     pub fn answers(&self, client_of: NodeIndex, command: &Command) -> Option<NodeIndex> {
-        if self.plan.setting.groups.iter().all(|group| *group == 0) {
+        if !self.is_divided() {
             return Some(client_of);
         }
         let slot = key_slot(name_of(key_id_of(command)?).as_bytes());

@@ -33,4 +33,5 @@ mod survival;
 pub mod transcript;
 pub mod types;
 pub mod verdict;
+mod witnesses;
 pub mod world;

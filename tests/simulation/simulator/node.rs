@@ -376,7 +376,7 @@ impl Process {
         if self.engine.write_redo(&self.keyspace, DrainExtent::Whole, redo, now) {
             self.acknowledged = wrote;
         }
-        log.write_back();
+        log.write_back(wrote);
     }
 
     /// Moves a group of records from the engine to the log, if there is one. To be called after a

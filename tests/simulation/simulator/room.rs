@@ -5,7 +5,6 @@ use super::allowances::Allowance;
 use super::excuses::Excuses;
 use super::keys::{KeyId, Use, use_of};
 use super::oracle::{Effect, Event, EventId, Fate, Origin};
-use super::plan::Setting;
 use super::world::World;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -175,8 +174,7 @@ impl World {
     /// if batches can be dropped from the window, because their keys are then compared one by one,
     /// nor with several groups, because each node gets the keys that it keeps.
     pub fn delivers_in_order(&self) -> bool {
-        let Setting { window_bytes, groups, .. } = &self.plan.setting;
-        *window_bytes >= LARGE_WINDOW_BYTES && groups.iter().all(|group| *group == 0)
+        self.plan.setting.window_bytes >= LARGE_WINDOW_BYTES && !self.is_divided()
     }
 
     /// Whether nodes collect garbage without the members that are away.

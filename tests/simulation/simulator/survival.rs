@@ -6,11 +6,9 @@
 //! whole.
 
 use super::allowances::Allowance;
-use super::keys::is_typed;
-use super::oracle::{EventId, KeyContents};
+use super::oracle::EventId;
 use super::plan::NodeIndex;
-use super::reading::state;
-use super::types::witnessed;
+use super::witnesses::LastStates;
 use super::world::{Event, MemoryFate, World};
 use headcount_replication::Copies;
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,13 +22,17 @@ pub type Holder = (usize, u64);
 pub struct Survival {
     /// The times at which nodes lost their data, and which nodes.
     losses: Vec<(u64, NodeIndex)>,
-    /// The processes that were seen to have an event of a process that has since ended.
-    witnesses: BTreeMap<EventId, BTreeSet<Holder>>,
+    /// The processes that were seen to have an event when another process ended.
+    pub witnesses: BTreeMap<EventId, BTreeSet<Holder>>,
+    /// For each data set whose process was killed, what that process stored.
+    pub last_states: BTreeMap<usize, LastStates>,
     /// The drain of each process at which it first had a connection to each other one. Of what it
     /// wrote before, the other one has no batches.
     meetings: BTreeMap<(usize, Holder), u64>,
     /// The last batch that each process has received of each epoch.
     batches: BTreeMap<(usize, u32), u64>,
+    /// Each batch that a process has merged, by its epoch and number.
+    pub merged: BTreeSet<(usize, u32, u64)>,
     /// The epochs of which a process has received a batch without the one before.
     gaps: BTreeSet<u32>,
     /// The time at which each event was acknowledged, and the last batch of its batch log before
@@ -46,6 +48,8 @@ pub struct Survival {
     looks_among_all: BTreeMap<NodeIndex, u32>,
     /// The events on keys of which a group may have lost its last copy.
     exposed: BTreeSet<EventId>,
+    /// Those of them whose key no other node had at that time.
+    pub vanished: BTreeSet<EventId>,
     /// For how many looks in a row a process has not known another one; `None` once it has.
     unmet_pairs: BTreeMap<(usize, usize), Option<u32>>,
 }
@@ -64,6 +68,16 @@ impl Survival {
     /// The processes to which a process has had a connection.
     pub fn met_by(&self, process: usize) -> impl Iterator<Item = usize> {
         self.meetings.keys().filter(move |(by, _)| *by == process).map(|(_, other)| other.0)
+    }
+
+    /// Whether a process has merged the batch that followed an event of this epoch.
+    pub fn has_batch_of(&self, receiver: usize, id: EventId, epoch: u32) -> bool {
+        self.merged.contains(&(receiver, epoch, self.batch_of(id)))
+    }
+
+    /// The number of the batch that follows an event in the batch log of its node.
+    pub fn batch_of(&self, id: EventId) -> u64 {
+        self.acknowledged[id].1 + 1
     }
 
     pub fn note_batch(&mut self, receiver: usize, epoch: u32, seq: u64) {
@@ -136,57 +150,10 @@ impl World {
         self.survival.received.resize(self.history.len(), received);
     }
 
-    /// Records which other nodes have the events that a node has acknowledged. To be called before
-    /// the node loses its data.
-    pub fn look_for_witnesses(&mut self, node: NodeIndex) -> Result<(), String> {
-        let memory = self.nodes[node].memory;
-        let ending = self.nodes[node].process.as_ref();
-        let ending =
-            ending.filter(|_| self.plan.setting.durable && self.plan.setting.syncs_before_sending);
-        let is_unsynced = |id: EventId| {
-            let origin = self.history.event(id).origin;
-            ending.is_some_and(|process| {
-                process.number == origin.process
-                    && process.engine.handles().progress.logged() < origin.drain
-            })
-        };
-        for other in &self.nodes {
-            let Some(process) = other.process.as_ref().filter(|_| other.index != node) else {
-                continue;
-            };
-            let wall_ms = other.now(self.now_ms).wall_ms;
-            let holder = (process.number, process.incarnation);
-            let mut seen = Vec::new();
-            for key_id in self.history.key_ids() {
-                if is_typed(key_id) {
-                    seen.extend(witnessed(
-                        &self.history,
-                        &process.keyspace,
-                        key_id,
-                        wall_ms.get(),
-                    )?);
-                    continue;
-                }
-                let key = state(&process.keyspace, key_id, wall_ms.get());
-                seen.extend(KeyContents::of(&self.history, key_id, &key)?.events());
-            }
-            for id in seen {
-                if is_unsynced(id) {
-                    let (event, other) = (self.history.show(id), other.index);
-                    return Err(format!("node {other} has what node {node} would lose: {event}"));
-                }
-                if self.boots[self.history.event(id).origin.process].memory == memory {
-                    self.survival.witnesses.entry(id).or_default().insert(holder);
-                }
-            }
-        }
-        Ok(())
-    }
-
     /// Records that a running node has given up its data. That counts as a loss of its disk, and
     /// its process continues as another boot.
     pub fn give_up(&mut self, index: NodeIndex) {
-        if let Err(error) = self.look_for_witnesses(index) {
+        if let Err(error) = self.look_for_witnesses(index, false) {
             self.broken = Some(error);
         }
         self.note_emptied(index);
@@ -224,8 +191,11 @@ impl World {
 
     /// Whether an event must be present at the end of the run.
     pub fn is_certain(&self, id: EventId) -> bool {
-        let has_copy =
-            self.is_kept(id) || self.witnesses(id).next().is_some() || self.is_confirmed(id);
+        let mut running = self.holders().filter_map(|node| node.process.as_ref());
+        let has_copy = self.is_kept(id)
+            || self.witnesses(id).next().is_some()
+            || self.is_confirmed(id)
+            || running.any(|process| self.has_received(process, id));
         (has_copy || !self.tolerance.allows(Allowance::LostWrites)) && !self.is_exposed(id)
     }
 
@@ -236,12 +206,23 @@ impl World {
         }
     }
 
-    /// Whether an event must be absent at the end of the run, because its node has lost its data,
-    /// or given it up, before anything of it had reached another.
+    /// The length of the history when a node last sent data, which may still be on its way.
+    pub fn sent_until(&self, node: NodeIndex) -> EventId {
+        let sent = self.network.connections.values().filter(|it| it.dialler == node);
+        let arrived = self.memories[self.nodes[node].memory - 1].shared_until;
+        sent.filter_map(|it| Some(it.data_sent?.1)).fold(arrived, EventId::max)
+    }
+
+    /// Whether an event must be absent at the end of the run. Its node has lost it before anything
+    /// of it had reached another node, or the last node that had its key has lost that.
     pub fn is_lost(&self, id: EventId) -> bool {
-        let memory = self.boots[self.history.event(id).origin.process].memory;
-        let MemoryFate { is_lost, shared_until } = self.memories[memory - 1];
-        is_lost && id >= shared_until && self.tolerance.allows(Allowance::LostWrites)
+        let origin = self.history.event(id).origin;
+        let boot = &self.boots[origin.process];
+        let MemoryFate { is_lost, shared_until } = self.memories[boot.memory - 1];
+        let is_unsent = is_lost && id >= shared_until
+            || boot.lost_after.is_some_and(|(drain, sent)| origin.drain > drain && id >= sent);
+        is_unsent && self.tolerance.allows(Allowance::LostWrites)
+            || self.survival.vanished.contains(&id) && self.is_exposed(id)
     }
 
     /// Whether a group may have lost its last copy of the event's key.
@@ -250,7 +231,7 @@ impl World {
     }
 
     /// Whether the node that has acknowledged the event still has it.
-    fn is_kept(&self, id: EventId) -> bool {
+    pub fn is_kept(&self, id: EventId) -> bool {
         let origin = self.history.event(id).origin;
         let boot = &self.boots[origin.process];
         match boot.kept_drain {

@@ -67,6 +67,9 @@ pub struct Boot {
     pub met: BTreeMap<usize, EventId>,
     /// Once the process has ended: the last of its drains that its node still has.
     pub kept_drain: Option<u64>,
+    /// Once the process has ended: the last drain that its disk may have, and the length of the
+    /// history when it last sent data. Its events after both are lost.
+    pub lost_after: Option<(u64, EventId)>,
     /// Whether the process has written to one key of the pair alone.
     pub has_touched_pair: bool,
     /// For how long the current write to the disk has been repeated.

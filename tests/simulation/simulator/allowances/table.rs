@@ -75,8 +75,8 @@ const UNKNOWN: &str = "design/oracle.md#what-the-oracle-does-not-know";
 // The numbers are the fields of `Budget`: without faults, with faults, per mille. Allowances that
 // need no fault come first, because of two that explain a result the earlier one is counted.
 allowances! {
-    /// An element is gone after a deadline that passed later, or whose EXPIRE raced the write.
-    MaybeExpired: Oracle, UNKNOWN, [3, 3, 340];
+    /// An element is gone that one server would have kept, because commands have raced a deadline.
+    MaybeExpired: Oracle, UNKNOWN, [3, 3, 100];
     /// A count of ONCE is gone after a later DEL, which may or may not have seen it.
     MaybeDeleted: Oracle, UNKNOWN, [1, 1, 580];
     /// A deletion spares what was written before the nodes had met.
@@ -122,7 +122,7 @@ allowances! {
     StaysOut: Removal, "operate/removed-nodes.md#a-node-that-stays-out", [0, 1, 50];
 
     /// An acknowledged write could be missing or late unnoticed (for each write).
-    Open: Oracle, UNKNOWN, [30, 180, 240];
+    Open: Oracle, UNKNOWN, [30, 180, 100];
     /// A key would pass with any of over a thousand combinations of unknown outcomes.
     ManyOutcomes: Oracle, UNKNOWN, [2, 12, 220];
 }

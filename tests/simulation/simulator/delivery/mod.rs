@@ -12,6 +12,7 @@ use super::oracle::{EventId, Origin};
 use super::plan::NodeIndex;
 use super::world::World;
 use crate::random::Random;
+use headcount_crdt::Key;
 use headcount_store::{KeyRef, Keys, Keyspace, Mode, once_tokens};
 use std::collections::BTreeMap;
 
@@ -45,11 +46,20 @@ fn key(name: &'static str) -> KeyRef<'static> {
     KeyRef::new(key_of(PAIR_KEY_IDS[0]).db, name.as_bytes())
 }
 
+fn all_keys() -> Vec<KeyRef<'static>> {
+    let tokens = counts::TOKENS.iter().flat_map(|token| once_tokens::to_lock(token.as_bytes()));
+    counts::NAMES.map(key).into_iter().chain([entries::stream()]).chain(tokens).collect()
+}
+
 /// Locks all keys of these workloads.
 fn open(keyspace: &Keyspace, now_ms: u64) -> Keys<'_> {
-    let tokens = counts::TOKENS.iter().flat_map(|token| once_tokens::to_lock(token.as_bytes()));
-    let keys = counts::NAMES.map(key).into_iter().chain([entries::stream()]).chain(tokens);
-    keyspace.open(&keys.collect::<Vec<_>>()[..], Mode::Exclusive, now_ms)
+    keyspace.open(&all_keys()[..], Mode::Exclusive, now_ms)
+}
+
+/// What a node stores of these workloads.
+pub fn states(keyspace: &Keyspace, now_ms: u64) -> Vec<Key> {
+    let keys = open(keyspace, now_ms);
+    all_keys().into_iter().map(|key| keys.states().whole(key).unwrap_or_default()).collect()
 }
 
 fn text(error: impl std::fmt::Debug) -> String {

@@ -89,9 +89,14 @@ impl Event {
         }
     }
 
+    /// Whether the command was on keys that have no id.
+    pub fn is_apart(&self) -> bool {
+        self.key_id == KeyId::MAX
+    }
+
     /// Whether the command has found nothing to change in its key.
     pub fn is_idle(&self) -> bool {
-        self.key_id != KeyId::MAX && self.effect == Effect::Other && self.resets.is_empty()
+        !self.is_apart() && self.effect == Effect::Other && self.resets.is_empty()
     }
 }
 

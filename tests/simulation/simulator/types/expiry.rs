@@ -127,7 +127,22 @@ impl Story<'_> {
         let is_sure =
             |id| self.done.iter().any(|(other, fate, ..)| (*other, *fate) == (id, Fate::Sure));
         let are_all_sure = || self.done.iter().all(|(_, fate, ..)| *fate == Fate::Sure);
-        self.enders(element, written).any(is_sure) && are_all_sure() && !self.has_unmet_nodes()
+        // If all commands precede the only deadline, and none removes anything, every order has one
+        // result.
+        let deadlines = || self.commands().filter_map(|(_, it)| it.change.ends);
+        let is_plain = |at_ms: u64| {
+            self.commands().all(|(_, it)| {
+                it.write_id.stamp >> 16 < at_ms && it.after.is_there && it.change.removes.is_empty()
+            })
+        };
+        let is_undisputed = || {
+            deadlines().count() == 1
+                && deadlines().all(|at_ms| at_ms.is_some_and(is_plain))
+                && self.ends_with(Holder::Key, written)
+        };
+        (self.enders(element, written).any(is_sure) || is_undisputed())
+            && are_all_sure()
+            && !self.has_unmet_nodes()
     }
 
     /// Whether a deadline has passed that may have covered an element.
@@ -152,7 +167,47 @@ impl Story<'_> {
         commands().any(ends)
             && (self.should_have_ended(write)
                 || self.enders(element, written).next().is_some()
+                || self.ends_on_one_server(element, written)
+                || self.has_joined_ending_key(write)
                 || self.world.tolerance.allows(allowance))
+    }
+
+    /// Whether an element expires on one server that runs the commands in the order of their
+    /// stamps.
+    fn ends_on_one_server(&self, element: Element, written: EventId) -> bool {
+        self.ends_with(Holder::Key, written)
+            || self.ends_with(Holder::Member(element.slot()), written)
+    }
+
+    /// Whether that server lets the `holder` expire after a command has written to it.
+    fn ends_with(&self, holder: Holder, written: EventId) -> bool {
+        let mut commands = Vec::from_iter(self.commands());
+        commands.sort_by_key(|(_, done)| done.write_id);
+        let (mut deadline_ms, mut is_written) = (None, false);
+        for (id, done) in commands {
+            if deadline_ms.take_if(|at_ms| *at_ms <= done.now_ms).is_some() && is_written {
+                return true;
+            }
+            is_written |= id == written;
+            deadline_ms =
+                holder.set_by(done).unwrap_or(deadline_ms).filter(|_| !done.change.deletes);
+        }
+        self.is_past(deadline_ms)
+    }
+
+    /// Whether a write has found an element that ends with its key on one server. Its reply puts
+    /// the write before that end, provided that it has raced the command with the deadline.
+    fn has_joined_ending_key(&self, write: &Done) -> bool {
+        let races = |(_, it): (EventId, &Done)| {
+            self.is_past(it.change.ends.flatten()) && write.now_ms < it.now_ms + self.race_ms
+        };
+        let ends = |element: Element| {
+            let has_written =
+                |(_, it): &(EventId, &Done)| element.is_in(&it.after) && !element.is_in(&it.before);
+            let mut writers = self.commands().filter(has_written);
+            writers.any(|(id, _)| self.ends_with(Holder::Key, id))
+        };
+        self.commands().any(races) && Holder::Key.elements(&write.before).any(ends)
     }
 
     /// Whether a command wrote under a deadline that has passed, and that no command has lifted.
