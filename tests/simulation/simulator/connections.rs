@@ -129,9 +129,9 @@ impl World {
         {
             self.survival.note_batch(number, head.epoch, head.seq);
             // A frame that is held back affects all peers, and may never be merged.
-            let from = self.network.connections.get(&connection_id).map(|it| it.dialler);
+            let from = self.network.connections.get(&connection_id).map(|it| it.dialler_process);
             if let Some(from) = from.filter(|_| *affected == Affected::Sender) {
-                self.note_merged((from, to), head.epoch, head.seq);
+                self.note_merged(from, to, head.epoch, head.seq);
             }
         }
         if let (KIND_EMPTY_BATCHES, Ok(_)) = (kind, &received)

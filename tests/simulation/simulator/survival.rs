@@ -17,6 +17,10 @@ use std::ops::RangeInclusive;
 /// A boot and its node incarnation.
 pub type Holder = (usize, u64);
 
+/// The boot that has sent a batch, with the batch's epoch and number. The next boot may use the
+/// same number for another batch, if the first one was never sent.
+pub type Batch = (usize, u32, u64);
+
 /// Knowledge about which nodes have which events.
 #[derive(Default)]
 pub struct Survival {
@@ -31,8 +35,8 @@ pub struct Survival {
     meetings: BTreeMap<(usize, Holder), u64>,
     /// The last batch that each process has received of each epoch.
     batches: BTreeMap<(usize, u32), u64>,
-    /// Each batch that a process has merged, by its epoch and number.
-    pub merged: BTreeSet<(usize, u32, u64)>,
+    /// Each batch that a process has merged.
+    pub merged: BTreeSet<(usize, Batch)>,
     /// The epochs of which a process has received a batch without the one before.
     gaps: BTreeSet<u32>,
     /// The time at which each event was acknowledged, and the last batch of its batch log before
@@ -68,16 +72,6 @@ impl Survival {
     /// The processes to which a process has had a connection.
     pub fn met_by(&self, process: usize) -> impl Iterator<Item = usize> {
         self.meetings.keys().filter(move |(by, _)| *by == process).map(|(_, other)| other.0)
-    }
-
-    /// Whether a process has merged the batch that followed an event of this epoch.
-    pub fn has_batch_of(&self, receiver: usize, id: EventId, epoch: u32) -> bool {
-        self.merged.contains(&(receiver, epoch, self.batch_of(id)))
-    }
-
-    /// The number of the batch that follows an event in the batch log of its node.
-    pub fn batch_of(&self, id: EventId) -> u64 {
-        self.acknowledged[id].1 + 1
     }
 
     pub fn note_batch(&mut self, receiver: usize, epoch: u32, seq: u64) {
@@ -140,6 +134,12 @@ impl Survival {
 }
 
 impl World {
+    /// The batch that follows an event.
+    pub fn batch_of(&self, id: EventId) -> Batch {
+        let origin = self.history.event(id).origin;
+        (origin.process, origin.epoch, self.survival.acknowledged[id].1 + 1)
+    }
+
     /// Records that a node has acknowledged the latest events.
     pub fn note_acknowledged(&mut self, node: NodeIndex) {
         let Some(process) = &self.nodes[node].process else { return };

@@ -52,17 +52,17 @@ impl World {
         Ok(())
     }
 
-    /// Records that a node has merged a batch of another one. Among several groups the batch need
-    /// not have had all keys, so the node witnesses only those that it now stores as the sender
-    /// does.
-    pub fn note_merged(&mut self, (from, to): (NodeIndex, NodeIndex), epoch: u32, seq: u64) {
+    /// Records that a node has merged a batch of the boot `sender`. Among several groups the batch
+    /// need not have had all keys, so the node witnesses only those that it now stores as the
+    /// sender does.
+    pub fn note_merged(&mut self, sender: usize, to: NodeIndex, epoch: u32, seq: u64) {
+        let from = self.boots[sender].node;
         let Some(process) = &self.nodes[to].process else { return };
         let (number, witness) = (process.number, holder(process));
-        self.survival.merged.insert((number, epoch, seq));
+        self.survival.merged.insert((number, (sender, epoch, seq)));
         for id in (0..self.history.len()).filter(|_| self.is_divided()).collect::<Vec<_>>() {
             let event = self.history.event(id);
-            if event.origin.epoch == epoch
-                && self.survival.batch_of(id) == seq
+            if self.batch_of(id) == (sender, epoch, seq)
                 && !event.is_apart()
                 && self.is_known_to_have(from, id)
                 && self.have_same_key(from, to, event.key_id)
@@ -152,8 +152,7 @@ impl World {
     /// Whether a process has merged the batch of an event. Among several groups, its batch need not
     /// have had the event's key.
     pub fn has_received(&self, process: &Process, id: EventId) -> bool {
-        !self.is_divided()
-            && self.survival.has_batch_of(process.number, id, self.history.event(id).origin.epoch)
+        !self.is_divided() && self.survival.merged.contains(&(process.number, self.batch_of(id)))
     }
 
     /// Whether the cluster has several groups.

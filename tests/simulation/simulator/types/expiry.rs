@@ -72,6 +72,7 @@ impl Story<'_> {
             // A write that has found what the setter had found has gone to the same key.
             let is_beside = |write: &Done| {
                 write.now_ms < at_ms
+                    && !self.is_created_without(*holder, *id, done)
                     && holder.elements(&write.before).any(|it| it.is_in(&done.before))
             };
             let is_covered = || {
@@ -83,6 +84,17 @@ impl Story<'_> {
                 && !self.may_be_lifted(*holder, *id, done)
         };
         pairs.filter(ends).map(|((id, _), _)| id)
+    }
+
+    /// Whether a later command has created the key or member without knowing of the `setter`. One
+    /// server could have run after that command any write which has not seen the deadline either.
+    fn is_created_without(&self, holder: Holder, id: EventId, setter: &Done) -> bool {
+        self.commands().any(|(other, it)| {
+            !holder.exists_in(&it.before)
+                && holder.exists_in(&it.after)
+                && it.write_id > setter.write_id
+                && !self.world.has_seen(other, id)
+        })
     }
 
     /// Whether a write may have gone to a key or member whose creation `setter` has not seen.
@@ -132,7 +144,10 @@ impl Story<'_> {
         let deadlines = || self.commands().filter_map(|(_, it)| it.change.ends);
         let is_plain = |at_ms: u64| {
             self.commands().all(|(_, it)| {
-                it.write_id.stamp >> 16 < at_ms && it.after.is_there && it.change.removes.is_empty()
+                it.write_id.stamp >> 16 < at_ms
+                    && it.after.is_there
+                    && it.change.removes.is_empty()
+                    && it.after.slot_ends.is_empty()
             })
         };
         let is_undisputed = || {
