@@ -5,6 +5,7 @@ use crate::simulator::plan::Command::{
     Count, CountFloat, Delete, Delivery, Expire, Flush, Insert, Pop, Remove, Set, Swap, Typed,
 };
 use crate::simulator::plan::{Fault, MemberTtl};
+use crate::simulator::profile::Profile;
 use crate::simulator::profiles::{
     ABSENCES, ABSENCES_AND_REMOVALS, AWAY, DELIVERY_AND_MOVES, MOVES_OF_THREE_AND_AWAY, RESTARTS,
 };
@@ -198,4 +199,26 @@ fn a_node_that_has_joined_through_a_removed_one_brings_no_old_data() {
         (8_035, fault(Fault::Heal)),
     ];
     replay(&AWAY, 102_476_329, &steps);
+}
+
+/// Node 0 is cut off in the middle of a round, before the tombstone of key 4 arrives. Node 3 joins
+/// through it, and so has an upper bound that covers the deletion.
+#[test]
+fn a_node_that_has_fetched_from_an_unfinished_round_of_a_removed_one_brings_no_old_data() {
+    let typed = |key_id, dice| Typed { key_id, dice, ttl_max_ms: 1_500 };
+    let steps = [
+        (587, on(0, Count { key_id: 4, down: false })),
+        (590, on(0, typed(29, 8_768_961_701_558_180_708))),
+        (868, on(1, CountFloat { key_id: 24, down: true })),
+        (2_219, fault(Fault::Loss { permille: 76 })),
+        (2_389, on(2, CountFloat { key_id: 15, down: false })),
+        (2_429, on(1, Delete { key_id: 4 })),
+        (2_637, on(2, typed(27, 5_853_356_448_697_403_440))),
+        (2_651, on(1, typed(36, 11_607_127_339_217_918_033))),
+        (2_805, fault(Fault::Loss { permille: 0 })),
+        (3_347, fault(Fault::Split { side: 9 })),
+        (3_838, fault(Fault::Start { node: 3 })),
+        (10_917, fault(Fault::Heal)),
+    ];
+    replay(&Profile::ALL, 105_100_232, &steps);
 }

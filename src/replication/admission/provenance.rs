@@ -178,15 +178,19 @@ impl Confirmed {
         // A node that was not asked may still be fetching. But each state that it has pulled from a
         // member has raised its upper bound to these batches, and it is sent only later batches.
         let last_of = |log: Replica| may.get(&log).max(holds.get(&log)).copied().unwrap_or(0);
-        // Only a round gives it the start of a batch log of its group, however far that log goes.
-        let has_start =
-            |log: &Replica| view.is_in_my_group(log.node_id()) && holds.get(log) > Some(&0);
         let is_old = |(log, seq): (&Replica, &u64)| {
-            log.node_id() != node.0 && ((1..=*seq).contains(&last_of(*log)) || has_start(log))
+            log.node_id() != node.0 && (1..=*seq).contains(&last_of(*log))
         };
-        !by_all.names(node)
-            && by_all.upto.iter().any(is_old)
-            && by_all.upto.iter().any(|(log, seq)| last_of(*log) < *seq)
+        let lacks_bound = by_all.upto.iter().any(is_old)
+            && by_all.upto.iter().any(|(log, seq)| last_of(*log) < *seq);
+        // Only a round gives it the start of another node's batch log. A round with a member gives
+        // it all of these batches, so with fewer it has fetched from a removed node.
+        let is_peers =
+            |log: &Replica| log.node_id() != node.0 && view.is_in_my_group(log.node_id());
+        let of_peers = || by_all.upto.iter().filter(|(log, _)| is_peers(log));
+        let lacks_round = of_peers().any(|(log, _)| holds.get(log) > Some(&0))
+            && of_peers().any(|(log, seq)| holds.get(log).unwrap_or(&0) < seq);
+        !by_all.names(node) && (lacks_bound || lacks_round)
     }
 }
 
