@@ -24,7 +24,8 @@ pub(crate) const VOTER: Command = Command {
 };
 
 const NO_PREFIX: CommandError = CommandError::fixed(KnownError::NoLinearizableKeys.text());
-const LEAVING: CommandError = CommandError::fixed("ERR that node is leaving the cluster");
+const LEAVING: CommandError =
+    CommandError::fixed("ERR that node is leaving the cluster, and cannot become a voter");
 const ENDED: CommandError = CommandError::fixed("ERR linearizable keys are not served any more");
 
 fn voter(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
