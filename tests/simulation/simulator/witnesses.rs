@@ -149,10 +149,12 @@ impl World {
             || self.survival.witnesses.get(&id).is_some_and(|all| all.contains(&holder(process)))
     }
 
-    /// Whether a process has merged the batch of an event. Among several groups, its batch need not
-    /// have had the event's key.
+    /// Whether a process has merged the batch of an event, and those before it. Among several
+    /// groups, its batch need not have had the event's key.
     pub fn has_received(&self, process: &Process, id: EventId) -> bool {
-        !self.is_divided() && self.survival.merged.contains(&(process.number, self.batch_of(id)))
+        !self.is_divided()
+            && !self.survival.has_gap(self.history.event(id).origin.epoch)
+            && self.survival.merged.contains(&(process.number, self.batch_of(id)))
     }
 
     /// Whether the cluster has several groups.

@@ -20,9 +20,11 @@ impl Deliveries {
         origin: Origin,
     ) -> Result<bool, String> {
         let (count, now) = (turn.random.between(1, 4) as usize, turn.keys.gap_cycle());
+        let id = turn.id;
         let numbers = edit(turn.keys, |stream| {
             if !stream.view().all().has_group(GROUP) {
                 stream.put(PartName::Group { group: GROUP }, &GroupProgress::default().to_body());
+                self.group_creations.push(id);
             }
             let (numbers, progress) = {
                 let view = stream.view();
@@ -48,6 +50,14 @@ impl Deliveries {
 }
 
 impl World {
+    /// Whether the node of a delivery has lost the group since, and created it from the start
+    /// again.
+    fn is_reset(&self, delivery: EventId) -> bool {
+        let node_of = |id: EventId| self.boots[self.history.event(id).origin.process].node;
+        let mut later = self.deliveries.group_creations.iter().filter(|id| **id > delivery);
+        later.any(|id| node_of(*id) == node_of(delivery))
+    }
+
     /// Checks that the group has exactly those entries left that no consumer has got, and that
     /// `lag` is their number.
     pub(super) fn check_group(&self, keys: &Keys<'_>) -> Result<(), String> {
@@ -61,7 +71,9 @@ impl World {
             // A trim that the group has seen may be lost.
             let is_undone = trims.is_some_and(is_lost);
             let error = match left.contains(&number) {
-                true if got.iter().any(|id| self.has_survived(*id)) => "would be delivered again",
+                true if got.iter().any(|id| self.has_survived(*id) && !self.is_reset(*id)) => {
+                    "would be delivered again"
+                }
                 false if is_undone && self.tolerance.allows(Allowance::LostTrim) => continue,
                 false if got.is_empty() => "was skipped",
                 _ => continue,

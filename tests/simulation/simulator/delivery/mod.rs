@@ -28,6 +28,8 @@ pub struct Deliveries {
     trimmed: BTreeMap<usize, Vec<EventId>>,
     /// For each entry, the commands that have delivered it to a consumer.
     consumed: BTreeMap<usize, Vec<EventId>>,
+    /// The commands that have not found the consumer group, and have created it.
+    group_creations: Vec<EventId>,
     readers: BTreeMap<NodeIndex, readers::Reader>,
     /// The readers that an allowance has replaced. They read on, to show whether it was needed.
     excused_readers: BTreeMap<(NodeIndex, Allowance), readers::Reader>,

@@ -152,6 +152,7 @@ impl Story<'_> {
         };
         let is_undisputed = || {
             deadlines().count() == 1
+                && self.world.survival.losses() == 0
                 && deadlines().all(|at_ms| at_ms.is_some_and(is_plain))
                 && self.ends_with(Holder::Key, written)
         };
