@@ -48,6 +48,7 @@ impl ReplicationEngine {
             service: notice.service,
             peers: self.peers.iter().map(of_peer).collect(),
             roster: self.leadership.roster().clone(),
+            is_leaving: self.leadership.is_leaving(),
             data_age_ms: self.catching_up.data_age_ms(facts, now),
             is_partial: self.catching_up.is_partial(facts),
             awaits_comparison: facts.group_peers().any(is_unfetched),

@@ -128,6 +128,8 @@ pub struct Status {
     /// The other members, by node id.
     pub peers: Vec<PeerStatus>,
     pub roster: Roster,
+    /// Whether this node was told to leave. The roster says so only after its next review.
+    pub is_leaving: bool,
     /// Age of the oldest write that this node may lack, of the nodes of its group that may be up.
     pub data_age_ms: u64,
     /// Whether this node has fetched only a part of what it lacked at its start.

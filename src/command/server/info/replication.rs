@@ -6,7 +6,7 @@ use crate::shared::cluster_members::ranges_text;
 use crate::shared::role::ReportedRole;
 use headcount_base::NodeId;
 use headcount_node::{Node, reported_primary};
-use headcount_replication::{GroupStatus, Health, PeerStatus, RosterEntry, Standoff, Status};
+use headcount_replication::{GroupStatus, Health, PeerStatus, Standoff, Status};
 use headcount_store::ClaimKind;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -35,8 +35,7 @@ pub(crate) fn replication(call: &Call<'_, '_>, report: &mut InfoReport) {
         };
         write(&status, node.config().cluster_clocks.warning_ms.into(), report);
         write_primary(&status, node.config().needs_primary(), report);
-        let own = status.roster.member(status.node);
-        report.field("leaving", own.is_some_and(RosterEntry::is_leaving));
+        report.field("leaving", status.is_leaving);
         report.field("isolated", node.is_isolated());
         if let Some(catch_up) = node.catch_up() {
             report.field("catch_up_percent", u64::from(catch_up.percent));
