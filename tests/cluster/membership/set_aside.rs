@@ -227,7 +227,9 @@ fn a_removed_node_does_not_wait_for_a_new_one_that_lacks_its_keys() {
     cluster.kill(0);
     tell(&mut cluster.connect(2), &["CLUSTER FORGET 1", "CLUSTER FORGET 2"]);
     cluster.run_with(3, &["--cluster-peer", &cluster.network.address(2).to_string()]);
-    eventually("the new node has joined", || cluster.peers(2).len() == 1);
+    eventually("the new node knows who was removed", || {
+        cluster.peers(3).len() == 1 && cluster.peer(3, 2).contains(",link=up,")
+    });
     cluster.heal();
     await_problem(&cluster, 1, "forgotten", "only copy");
     cluster.between(&[1], &[2], Way::Reset);
