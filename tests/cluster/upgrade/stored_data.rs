@@ -3,6 +3,7 @@
 
 use std::fmt::Display;
 use std::net::UdpSocket;
+use std::time::{Duration, UNIX_EPOCH};
 
 use headcount_needs::needs;
 use redis::{Connection, Value};
@@ -29,7 +30,7 @@ impl StoredCluster {
         archive: &str,
         first_port: u16,
         groups: &[&str],
-        flags: &[&str],
+        start_node: impl Fn(&[&str]) -> Server,
     ) -> Self {
         let folder = TempDir::new().expect("a folder");
         released::unpack(release, archive, folder.path());
@@ -38,7 +39,7 @@ impl StoredCluster {
             let dir = folder.path().join(format!("n{node}")).display().to_string();
             let port = (first_port + node).to_string();
             let own = ["--dir", &dir, "--cluster-port", &port, "--cluster-group", group];
-            Server::headcount(&[&own[..], &["--appendonly", "yes"], &RETENTION, flags].concat())
+            start_node(&[&own[..], &["--appendonly", "yes"], &RETENTION].concat())
         };
         let nodes = (0..).zip(groups).map(start).collect();
         StoredCluster { nodes, _folder: folder, _ports: ports }
@@ -101,7 +102,7 @@ fn two_groups_have_their_slots_and_keys() {
     for release in ["4b6f60f", "795faf8", "b9284da"] {
         eprintln!("release {release}");
         let groups = ["main", "main", "b", "b"];
-        let cluster = StoredCluster::start(release, "groups", 17_970, &groups, &[]);
+        let cluster = StoredCluster::start(release, "groups", 17_970, &groups, Server::headcount);
         for client in &mut cluster.clients().collect::<Vec<_>>() {
             let slots: Vec<Vec<Value>> = try_ask(client, "CLUSTER SLOTS").expect("slots");
             let ranges = slots.iter().flat_map(|it| flatten(Value::Array(it[..2].to_vec())));
@@ -125,7 +126,8 @@ fn events_history_and_repeated_commands_are_as_recorded() {
     let flags = ["--events-prefix", "room:", "--history-prefix", "views: room:"];
     for release in ["795faf8", "b9284da"] {
         eprintln!("release {release}");
-        let cluster = StoredCluster::start(release, "recorded", 17_990, &["main"; 3], &flags);
+        let start_node = |own: &[&str]| Server::headcount(&[own, &flags].concat());
+        let cluster = StoredCluster::start(release, "recorded", 17_990, &["main"; 3], start_node);
         let expected = std::fs::read_to_string(released::path(&format!("{release}/recorded.txt")));
         let expected = expected.expect("the replies");
         for mut client in cluster.clients() {
@@ -176,7 +178,10 @@ fn troubled_keys() -> Vec<(String, String)> {
 }
 
 /// The files of the third node lack most of the later writes and deletions.
-#[needs("xz")]
+///
+/// The nodes start an hour after they were stopped, whatever today's date is. `metered` has a count
+/// that ONCE ran on two nodes, and that counts once only if they meet within the token's day.
+#[needs("xz", "libfaketime")]
 #[test]
 fn all_nodes_of_a_troubled_cluster_have_its_keys_and_none_of_the_deleted_ones() {
     let flags = [
@@ -187,8 +192,11 @@ fn all_nodes_of_a_troubled_cluster_have_its_keys_and_none_of_the_deleted_ones() 
         ["--history-prefix", "views:"],
         ["--history-timezone", "Asia/Kolkata"],
     ];
-    let cluster =
-        StoredCluster::start("b9284da", "troubled", 17_930, &["main"; 3], &flags.concat());
+    let stopped = UNIX_EPOCH + Duration::from_secs(1_799_098_632);
+    let behind = (stopped + Duration::from_secs(3600)).elapsed().expect("a later date");
+    let start_node =
+        |own: &[&str]| Server::headcount_in_the_past(behind, &[own, &flags.concat()].concat());
+    let cluster = StoredCluster::start("b9284da", "troubled", 17_930, &["main"; 3], start_node);
     let keys = troubled_keys();
     for mut client in cluster.clients() {
         keys.iter().for_each(|(command, words)| expect(&mut client, command, words));

@@ -1,9 +1,12 @@
 //! Servers with the flags that most tests want.
 
+use std::process::Command;
+use std::time::Duration;
+
 use headcount_needs::has;
 
 use super::{Kind, Launch, Server};
-use crate::program;
+use crate::{faketime, program};
 
 /// Whether the tests that check Headcount also check their expected values against redis-server.
 pub const HAS_REDIS: bool = has!("redis-server");
@@ -26,6 +29,15 @@ impl Server {
     /// Starts a certain build of Headcount, such as an earlier release, with additional flags.
     pub fn headcount_from(program: &str, flags: &[&str]) -> Server {
         start_headcount(Launch::new(Kind::Headcount, program), flags)
+    }
+
+    /// Starts Headcount with a wall clock that is behind by this much. The test has to be marked
+    /// with `#[needs("libfaketime")]`.
+    pub fn headcount_in_the_past(behind: Duration, flags: &[&str]) -> Server {
+        let mut command = Command::new(program());
+        command.env("LD_PRELOAD", faketime().expect("libfaketime"));
+        command.env("FAKETIME", format!("-{}", behind.as_secs())).env("DONT_FAKE_MONOTONIC", "1");
+        start_headcount(Launch::with_command(Kind::Headcount, command), flags)
     }
 
     /// Starts Headcount with this text as its configuration file.
