@@ -33,7 +33,7 @@ impl Sliding {
 
 impl User for Sliding {
     fn act(&mut self, scenario: &mut Scenario) -> Result<Option<u64>, String> {
-        let (now_ms, any) = (scenario.now_ms(), scenario.any_node());
+        let any = scenario.any_node();
         let node = scenario.steady_or(any);
         let (node, slack_ms) =
             (scenario.route(node, counted::key_of(&self.name))?, scenario.slack_ms());
@@ -47,6 +47,8 @@ impl User for Sliding {
         if scenario.random.chance(500) {
             self.count(scenario, any)?;
         }
+        // The commands may have waited for a move. The next visit is some time after their replies.
+        let now_ms = scenario.now_ms();
         Ok((now_ms < scenario.end_ms)
             .then(|| now_ms + scenario.random.between(slack_ms, TTL_MS - slack_ms)))
     }
