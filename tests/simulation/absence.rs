@@ -11,7 +11,7 @@ use crate::simulator::plan::Plan;
 use crate::simulator::profiles::{
     ABSENCES, ABSENCES_AND_MOVES, ABSENCES_AND_REMOVALS, ABSENCES_AND_RESTARTS, ABSENCES_OF_TYPES,
 };
-use crate::simulator::runner::explore;
+use crate::simulator::runner::{explore, run};
 use headcount_base::planted::Bug;
 
 #[test]
@@ -27,6 +27,15 @@ fn groups_collect_without_absent_members() {
 #[test]
 fn a_fence_that_outlives_restarts_brings_nothing_back() {
     explore("a_fence_that_outlives_restarts", &ABSENCES_AND_RESTARTS);
+}
+
+/// In the first schedule a DEL removes the members that a crashed node had sent of one SADD. In the
+/// second it removes a member whose two additions were folded.
+#[test]
+fn a_removal_covers_half_of_an_addition_and_folded_ones() {
+    for seed in [106_100_315, 106_200_087] {
+        assert_eq!(run(&ABSENCES_AND_RESTARTS.plan(seed)).err(), None);
+    }
 }
 
 #[test]

@@ -14,6 +14,7 @@ impl World {
         if let (Some(process), Command::TouchPair { .. }) = (&self.nodes[index].process, command) {
             self.boots[process.number].has_touched_pair = true;
         }
+        self.look_for_folded_additions(index);
         let boots = &self.boots;
         let is_leaving = self.nodes[index].is_gone;
         let Some(process) = self.nodes[index].process.as_mut().filter(|_| !is_leaving) else {

@@ -76,14 +76,19 @@ impl World {
     }
 
     /// Whether the event has added a member that its node has lost, after another node had fetched
-    /// a page with one of the `present` members of the same drain.
+    /// a page with other members of the same drain. These are `present`, or that node has removed
+    /// them.
     fn is_fetched_in_part(&self, id: EventId, present: &BTreeSet<EventId>) -> bool {
         let event = self.history.event(id);
+        let elsewhere = self.history.of(event.key_id).map(|(_, it)| it);
+        let elsewhere = elsewhere.filter(|it| it.origin.process != event.origin.process);
+        let mut fetched =
+            elsewhere.flat_map(|it| &it.resets).filter(|it| **it != id).chain(present);
         matches!(event.effect, Effect::Insert(..))
             && self.plan.setting.has_tiny_pages
             && !self.delivers_in_order()
             && !present.contains(&id)
-            && present.iter().any(|other| self.history.event(*other).origin == event.origin)
+            && fetched.any(|other| self.history.event(*other).origin == event.origin)
             && !self.is_certain(id)
             && self.tolerance.allows(Allowance::PartialBatch)
     }

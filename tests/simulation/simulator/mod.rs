@@ -11,6 +11,7 @@ mod dialling;
 mod disk;
 mod excuses;
 mod faults;
+mod folded;
 pub mod generate;
 mod groups;
 pub mod keys;

@@ -37,6 +37,8 @@ pub struct Survival {
     batches: BTreeMap<(usize, u32), u64>,
     /// Each batch that a process has merged.
     pub merged: BTreeSet<(usize, Batch)>,
+    /// The additions of ended boots that each process has shown.
+    pub shown_additions: BTreeSet<(usize, EventId)>,
     /// The epochs of which a process has received a batch without the one before.
     gaps: BTreeSet<u32>,
     /// The time at which each event was acknowledged, and the last batch of its batch log before

@@ -356,6 +356,7 @@ impl World {
         if is_watched {
             if is_due {
                 self.look_for_unmet_nodes(index);
+                self.look_for_folded_additions(index);
             }
             self.check_stamps(index);
         }

@@ -191,6 +191,11 @@ impl History {
         events.for_each(|event| event.is_alone = true);
     }
 
+    /// Records that whatever removes the addition `by` also removes another one of that member.
+    pub fn note_replaced(&mut self, id: EventId, by: EventId) {
+        self.events[by].resets.insert(id);
+    }
+
     /// Whether any node has written while it was unknown to another one.
     pub fn has_unmet_nodes(&self) -> bool {
         self.events.iter().any(|event| event.is_alone)
