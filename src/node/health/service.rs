@@ -65,6 +65,14 @@ fn no_majority(facts: &Facts, _: &Rises) -> Option<Problem> {
         **node == status.node || status.peers.iter().any(|it| it.node == **node && it.is_reached())
     };
     let title = format!("This node finds no primary with a majority in group '{}'", status.group);
+    let problem = Problem::new(Severity::Critical, "primary-no-quorum", title);
+    if let Some(node) = status.roster.refused {
+        let problem = problem
+            .effect(format!("This node refuses the keys of primary-prefix, because node {node:08x} runs 0.5.0."))
+            .advice("Start that node if it is down. Run CONFIG SET primary-quorum yes on all nodes, and add it \
+                 to their configuration.");
+        return Some(problem.docs("operate/upgrading.md"));
+    }
     let effect = format!(
         "This node refuses the keys of primary-prefix, and serves all others. It reaches {} of {} \
          voters, and {} are needed.",
@@ -72,7 +80,7 @@ fn no_majority(facts: &Facts, _: &Rises) -> Option<Problem> {
         voters.len(),
         voters.len() / 2 + 1
     );
-    let problem = Problem::new(Severity::Critical, "primary-no-quorum", title)
+    let problem = problem
         .effect(effect)
         .advice("Start the other nodes of the group, or repair the network between them. If they are \
              lost for good, run CLUSTER FAILOVER TAKEOVER on a node of this group, and remove them.")

@@ -159,10 +159,7 @@ impl Leadership {
         }
         self.notices.set_candidacy(self.candidacy(merit, choice));
         effects.append(self.send_notice(now));
-        for (&node, _) in facts.peers.iter().filter(|it| it.1.is_connected() && self.refuses(it.1))
-        {
-            effects.push(PeerEffect::HangUp(node, PeerRefusal::NeedsQuorum(node).to_string()));
-        }
+        self.refuse_peers(facts, &mut effects);
         self.publish_roster(others, followers, facts, now);
         effects
     }
@@ -189,9 +186,21 @@ impl Leadership {
         effects
     }
 
-    /// Whether this node refuses any member, which then chooses a primary of its own.
-    pub(super) fn refuses_any(&self, facts: Facts) -> bool {
-        facts.peers.values().any(|peer| self.refuses(peer))
+    /// Returns a member that this node refuses, and that therefore chooses a primary of its own.
+    pub(super) fn refused(&self, facts: Facts) -> Option<NodeId> {
+        facts.peers.iter().find(|(_, peer)| self.refuses(peer)).map(|(node, _)| *node)
+    }
+
+    /// Hangs up on the members that this node refuses. It misses what their primary writes, so
+    /// under a later quorum its vote counts only together with theirs.
+    fn refuse_peers(&mut self, facts: Facts, effects: &mut Effects) {
+        for (&node, _) in facts.peers.iter().filter(|it| it.1.is_connected() && self.refuses(it.1))
+        {
+            effects.push(PeerEffect::HangUp(node, PeerRefusal::NeedsQuorum(node).to_string()));
+        }
+        if !self.needs_quorum() {
+            self.quorum.voters.lacks_writes = self.refused(facts).is_some();
+        }
     }
 
     /// Tells commands where to forward requests for a `primary` that is another node.
@@ -238,11 +247,11 @@ impl Leadership {
         let voters = self.quorum.majorities.0.last().filter(|_| self.needs_quorum());
         let choice = notice.candidacy.and_then(|it| it.choice).filter(|it| it.node != own.node);
         let is_served = choice.is_some_and(|it| it.merit.condition != Condition::CutOff);
-        let peers = Vec::from_iter(&others);
+        let (peers, refused) = (Vec::from_iter(&others), self.refused(facts));
         let lacks_quorum = self.is_tenure_overdue(&peers, facts, now)
             || self.quorum.tenure.as_ref().is_some_and(|it| it.is_retry)
             || self.lacks_voters(&peers, facts) && !is_served && facts.is_serving
-            || self.refuses_any(facts) && !self.role.is_held();
+            || refused.is_some() && !self.role.is_held();
         self.role.set_lacks_quorum(lacks_quorum);
         // A follower leaves that refusal to the primary, which may still answer reads.
         let lacks_quorum = lacks_quorum || choice.is_some() && self.lacks_disks(&peers, facts);
@@ -252,6 +261,7 @@ impl Leadership {
             failovers: self.election.failovers(),
             followers,
             lacks_quorum,
+            refused,
         };
     }
 

@@ -37,7 +37,7 @@ impl Leadership {
                 self.abandon_tenure(keyspace, facts);
             }
         }
-        if is_wanted && self.quorum.tenure.is_none() && !self.refuses_any(facts) {
+        if is_wanted && self.quorum.tenure.is_none() && self.refused(facts).is_none() {
             self.quorum.withdraw_vote();
             self.stop_commands(keyspace);
             let (me, heartbeat_ms) = (facts.settings().node, facts.settings().heartbeat_ms());

@@ -129,7 +129,9 @@ fn a_peer_of_the_last_release_is_refused_unless_the_quorum_is_on() {
     assert_eq!(node.part.role.route(0, later.mono_ms), PrimaryRoute::NoQuorum, "a second primary");
 
     node.part.configure(PrimarySettings { needs_quorum: true, ..settings(1) });
-    assert!(!node.around.peers.values().any(|peer| node.part.refuses(peer)));
+    drop(node.review(rng, later));
+    assert_eq!(node.part.roster().refused, None);
+    assert!(node.part.voters().lacks_writes, "its vote would count without the refused node's");
 }
 
 #[test]

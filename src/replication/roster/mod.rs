@@ -23,6 +23,8 @@ pub struct Roster {
     pub voters: Vec<NodeId>,
     /// Whether keys of `primary-prefix` are refused here, for lack of that majority.
     pub lacks_quorum: bool,
+    /// A member of 0.5.0, which this node refuses until `primary-quorum` is turned on.
+    pub refused: Option<NodeId>,
 }
 
 /// One member.

@@ -83,8 +83,8 @@ pub(crate) struct VoterRecord {
     pub(crate) step: u64,
     /// Sorted node ids: one list, two during a change, and none before the first primary.
     pub(crate) sets: Vec<Vec<NodeId>>,
-    /// Whether the node that keeps this record has dropped its data, and so may lack writes that it
-    /// has confirmed. Merges leave this field alone.
+    /// Whether the node that keeps this record may lack answered writes, because it has dropped its
+    /// data or refused their primary. Merges leave this field alone.
     pub(crate) lacks_writes: bool,
 }
 

@@ -169,6 +169,32 @@ fn a_primary_without_a_quorum_is_refused_until_that_is_turned_on() {
     eventually("the new node gets the next id", || incr() == Ok(2));
 }
 
+/// The refused node has gone on as the primary. The two upgraded nodes are a majority without it.
+#[needs("release")]
+#[test]
+fn nodes_that_have_refused_a_primary_fetch_its_writes_before_they_use_the_quorum() {
+    let folders = [(); 3].map(|()| TempDir::new().expect("a folder"));
+    let dirs = folders.each_ref().map(|it| ["--dir", it.path().to_str().expect("UTF-8")]);
+    let mut cluster = Cluster::planned(&["--appendonly", "yes", "--primary-prefix", "id"]);
+    (0..3).for_each(|node| run(&mut cluster, node, OLD, &dirs[node]));
+    tell(&mut cluster.connect(0), &["INCR id", "WAIT 2 0"]);
+    cluster.program = program();
+    for node in [1, 2] {
+        cluster.stop(node);
+        cluster.run_with(node, &dirs[node]);
+        await_problem(&cluster, node, "primary-no-quorum", "00000001 runs 0.5.0");
+    }
+    let incr = |node| redis::cmd("INCR").arg("id").query::<u64>(&mut cluster.connect(node));
+    eventually("the old node gives out an id", || incr(0) == Ok(2));
+
+    cluster.between(&[0], &[1, 2], Way::Reset);
+    (0..3).for_each(|node| tell(&mut cluster.connect(node), &["CONFIG SET primary-quorum yes"]));
+    await_problem(&cluster, 1, "primary-no-quorum", "2 of 3 voters");
+    assert_eq!(incr(1).expect_err("an id for the second time").code(), Some("NOQUORUM"));
+    cluster.heal();
+    eventually("the new node gets the next id", || incr(1) == Ok(3));
+}
+
 #[needs("release")]
 #[test]
 fn the_view_shares_subscribers_and_scripts() {
