@@ -189,10 +189,19 @@ fn nodes_that_have_refused_a_primary_fetch_its_writes_before_they_use_the_quorum
 
     cluster.between(&[0], &[1, 2], Way::Reset);
     (0..3).for_each(|node| tell(&mut cluster.connect(node), &["CONFIG SET primary-quorum yes"]));
-    await_problem(&cluster, 1, "primary-no-quorum", "2 of 3 voters");
-    assert_eq!(incr(1).expect_err("an id for the second time").code(), Some("NOQUORUM"));
+    let mut client = cluster.connect(1);
+    let asking = std::thread::spawn(move || {
+        let mut id = None;
+        eventually("a new node gives out an id", || {
+            id = try_ask::<u64>(&mut client, "INCR id").ok();
+            id.is_some()
+        });
+        id
+    });
+    // An election among two connected nodes takes a small part of this time.
+    std::thread::sleep(std::time::Duration::from_secs(3));
     cluster.heal();
-    eventually("the new node gets the next id", || incr(1) == Ok(3));
+    assert_eq!(asking.join().expect("a reply"), Some(3));
 }
 
 #[needs("release")]
