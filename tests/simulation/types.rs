@@ -353,3 +353,11 @@ fn a_field_that_is_revived_in_a_round_reaches_the_asking_node() {
     replay(&TYPES_MISSED, 102_476_234, &steps);
     assert_eq!(run(&TYPES_MISSED.plan(102_476_234)).err(), None);
 }
+
+/// In the first schedule a node whose clock is behind writes to a stream that another one has
+/// created again. In the second a count races the deadline of its score, and a DEL.
+#[test]
+fn a_write_that_races_a_new_creation_need_not_end_with_the_old_deadline() {
+    assert_eq!(run(&STREAMS.plan(106_300_092)).err(), None);
+    assert_eq!(run(&TYPES_MISSED.plan(106_400_100)).err(), None);
+}

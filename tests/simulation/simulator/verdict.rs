@@ -286,7 +286,12 @@ impl World {
     /// Checks that one of the possible outcomes gives the key its value. The error has all of them.
     fn check_value(&self, key_id: KeyId, view: &View) -> Result<(), Box<Room>> {
         let room = self.room().of(key_id, self);
-        let mut choices = 0..room.choices().min(CHOICES_MAX);
+        // The first outcomes differ only in the first doubts. If there are too many to try, steps
+        // of a large prime vary all doubts at once.
+        let all = room.choices();
+        let further = all.saturating_sub(CHOICES_MAX).min(CHOICES_MAX);
+        let spread = (1..=further).map(|at| at * 1_000_000_007 % all);
+        let mut choices = (0..all.min(CHOICES_MAX)).chain(spread);
         match choices.any(|choice| self.fits(key_id, view, &room, choice)) {
             true => Ok(()),
             false => Err(Box::new(room)),

@@ -23,6 +23,10 @@ impl Holder {
         }
     }
 
+    fn is_created_by(self, done: &Done) -> bool {
+        !self.exists_in(&done.before) && self.exists_in(&done.after)
+    }
+
     fn elements(self, seen: &Seen) -> impl Iterator<Item = Element> {
         let atoms = seen.atoms.iter().map(|atom| Element::Atom(*atom));
         let values = seen.slots.iter().map(|(slot, value)| Element::Value(*slot, *value));
@@ -73,11 +77,15 @@ impl Story<'_> {
             let is_beside = |write: &Done| {
                 write.now_ms < at_ms
                     && !self.is_created_without(*holder, *id, done)
+                    && !self.may_join_new_member(*holder, (written, write), at_ms)
                     && holder.elements(&write.before).any(|it| it.is_in(&done.before))
             };
             let is_covered = || {
                 (self.commands().any(is_seen_under) || write.is_some_and(is_beside))
-                    && !write.is_some_and(|write| self.is_created_apart(*holder, write, done))
+                    && !write.is_some_and(|write| {
+                        self.is_created_apart(*holder, write, done)
+                            || self.follows_later_creation(*holder, write, Some(at_ms))
+                    })
             };
             self.is_past(Some(at_ms))
                 && (element.is_in(&done.after) || is_covered())
@@ -90,10 +98,31 @@ impl Story<'_> {
     /// server could have run after that command any write which has not seen the deadline either.
     fn is_created_without(&self, holder: Holder, id: EventId, setter: &Done) -> bool {
         self.commands().any(|(other, it)| {
-            !holder.exists_in(&it.before)
-                && holder.exists_in(&it.after)
+            holder.is_created_by(it)
                 && it.write_id > setter.write_id
                 && !self.world.has_seen(other, id)
+        })
+    }
+
+    /// Whether a count may go to a new member, as on a server that runs it later. That needs a node
+    /// which lacked the count. It has created the expired member again, or has removed a member
+    /// whose value was set (docs/design/expiry.md, "Members").
+    fn may_join_new_member(&self, holder: Holder, count: (EventId, &Done), at_ms: u64) -> bool {
+        let Holder::Member(slot) = holder else { return false };
+        let is_set = count.1.before.slots.contains_key(&slot);
+        self.commands().filter(|(other, _)| !self.world.has_seen(*other, count.0)).any(|(_, it)| {
+            holder.is_created_by(it) && it.now_ms >= at_ms
+                || is_set && (it.change.deletes || it.change.clears.contains(&slot))
+        })
+    }
+
+    /// Whether the stamps put a write after a creation that follows the end at `at_ms`. The write's
+    /// node may still show the old deadline, if its clock is behind that of the creating node.
+    fn follows_later_creation(&self, holder: Holder, write: &Done, at_ms: Option<u64>) -> bool {
+        self.commands().any(|(_, it)| {
+            holder.is_created_by(it)
+                && it.write_id < write.write_id
+                && Some(it.write_id.stamp >> 16) >= at_ms
         })
     }
 
@@ -115,7 +144,7 @@ impl Story<'_> {
         later.sort_by_key(|(_, done)| done.write_id);
         let mut extended = vec![id];
         for (other, done) in later {
-            let is_created = !holder.exists_in(&done.before) && holder.exists_in(&done.after);
+            let is_created = holder.is_created_by(done);
             let is_after_end =
                 done.now_ms >= at_ms && extended.iter().all(|it| self.world.has_seen(other, *it));
             let is_replaced = self.world.has_seen(id, other) || done.write_id < setter.write_id;
@@ -248,13 +277,7 @@ impl Story<'_> {
                 && other.write_id.node != done.write_id.node
                 && (!has_run || Some(other.now_ms) < due_ms)
         };
-        // With a clock that is ahead, the stamps can put a creation and the command after the end.
-        let is_after_end = self.done.iter().any(|(.., it)| {
-            !it.before.is_there
-                && it.after.is_there
-                && it.write_id < done.write_id
-                && Some(it.write_id.stamp >> 16) >= done.after.expires_at_ms
-        });
+        let is_after_end = self.follows_later_creation(Holder::Key, done, done.after.expires_at_ms);
         self.should_have_ended(done) && !since_set.any(creates) && !is_after_end
     }
 }
