@@ -41,6 +41,7 @@ pub(crate) struct PeerState {
     detour: Detour,
     /// Whether the peer serves clients; `None` until its current boot has sent a notice.
     service: Option<Service>,
+    is_loaded: bool,
     candidacy: Option<Candidacy>,
     /// The result of the last [`PeerTable::review_contacts`](super::PeerTable::review_contacts).
     pub(crate) contact: crate::wire::Contact,
@@ -212,8 +213,9 @@ impl PeerState {
     }
 
     /// Whether the peer has announced that it serves clients, or has done so until its shutdown.
+    /// [`Service::Ending`] alone does not show that, because a loading node may shut down, too.
     pub(crate) fn is_loaded(&self) -> bool {
-        self.service() != Service::Loading
+        self.is_loaded
     }
 
     /// Refuses a process if another process of the same node is connected. The new one may have
@@ -237,7 +239,7 @@ impl PeerState {
         (self.replica, self.boot_id) = (Some(greeting.replica()), greeting.boot_id);
         self.connection_number = 0;
         (self.version_report, self.service, self.owed) = (None, None, OwedReports::default());
-        self.is_too_old = false;
+        (self.is_too_old, self.is_loaded) = (false, false);
         self.candidacy = None;
         self.position.note_restart();
         let connections = self.hang_up();
@@ -401,6 +403,9 @@ impl PeerState {
     }
 
     pub(super) fn noticed(&mut self, notice: Notice) {
+        if notice.service != Service::Ending {
+            self.is_loaded = notice.service != Service::Loading;
+        }
         (self.service, self.clients) = (Some(notice.service), notice.clients);
         (self.version, self.place) = (notice.version, notice.place);
         self.fetches_from_afar = notice.fetches_from_afar;

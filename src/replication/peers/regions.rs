@@ -5,7 +5,7 @@ use super::{PeerState, PeerTable};
 use crate::caller::Now;
 use crate::outbound::BatchAudience;
 use crate::outbound::BatchLog;
-use crate::wire::{Place, Service};
+use crate::wire::Place;
 use headcount_base::{MonoMs, NodeId};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -76,7 +76,7 @@ impl PeerState {
 
     /// Whether the peer is in another region, and may have much data.
     pub(super) fn is_far_source(&self) -> bool {
-        self.is_far() && self.service() != Service::Loading && !self.was_empty()
+        self.is_far() && self.is_loaded() && !self.was_empty()
     }
 }
 
@@ -123,7 +123,7 @@ impl PeerTable {
         }
         let group = || self.iter().filter(|(node, _)| is_in_my_group(**node));
         let near = || group().filter(|(_, peer)| peer.distance == Distance::Near && peer.is_up());
-        let serving = || near().filter(|(_, peer)| peer.service() != Service::Loading);
+        let serving = || near().filter(|(_, peer)| peer.is_loaded());
         let is_fetching = self.source == Source::Afar;
         let is_due = group().any(|(_, peer)| peer.is_far_source() && peer.is_round_due(false));
         // A node that has had the data lacks less than an empty one, and must not wait for that.

@@ -127,6 +127,22 @@ fn new_nodes_that_admit_each_other_wait_for_the_cluster_that_refuses_them() {
 }
 
 #[test]
+fn a_peer_that_stops_while_it_is_loading_does_not_end_the_wait_for_the_data() {
+    // The node with the data would be at the first port, where nothing answers.
+    let ports = [free_port(), free_port(), free_port()];
+    let patient = ["--cluster-node-timeout", "600000"];
+    let [stopping, staying] = [1, 2].map(|at| Node::start(ports[at], &ports, &patient));
+    let has_peers = |node: &Node, count| node.server.info("peers").as_deref() == Some(count);
+    eventually("the two have met", || has_peers(&stopping, "1") && has_peers(&staying, "1"));
+    std::thread::sleep(NODE_TIMEOUT);
+    stopping.server.send_signal(Signal::TERM);
+    assert!(stopping.server.end().success());
+    std::thread::sleep(NODE_TIMEOUT);
+    let reply = staying.call("GET views");
+    assert!(reply.starts_with(LOADING), "{reply}");
+}
+
+#[test]
 fn a_node_that_has_reached_nobody_counts_but_is_not_ready() {
     let ports = [free_port(), free_port()];
     let mut new = Node::start(ports[0], &ports, &SECRET);
