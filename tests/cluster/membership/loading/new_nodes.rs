@@ -119,6 +119,8 @@ fn new_nodes_that_admit_each_other_wait_for_the_cluster_that_refuses_them() {
     assert_refused(&new.each_ref().map(|node| (node, "different values of cluster-secret")));
     established.server.send_signal(Signal::CONT);
     for node in &new {
+        // On a busy machine, the fetch may not even begin within the short timeout.
+        assert_eq!(node.call("CONFIG SET cluster-node-timeout 5000"), "OK");
         let set = ["CONFIG", "SET", "cluster-secret", SECRET[1]];
         node.server.connect_early().call(&set).expect("a reply");
         assert_eq!(node.first_answer("GET views"), "\"7\"");
