@@ -1,7 +1,7 @@
 # docker build -f packaging/Dockerfile -t headcount .
 # docs/operate/container.md says how to use the image.
 
-FROM rust:1.88-slim-bookworm AS build
+FROM rust:1.100-slim-bookworm AS build
 RUN apt-get update && apt-get install --yes --no-install-recommends gcc libc6-dev make
 WORKDIR /source
 COPY . .

@@ -12,7 +12,7 @@ use std::hint::black_box;
 use std::sync::atomic::AtomicI64;
 use std::sync::atomic::Ordering::Relaxed;
 
-type Name = SmallVec<[u8; 16]>;
+type Name = SmallVec<u8, 16>;
 
 /// Number of shards, as in the store.
 pub const SHARDS: usize = 1024;
@@ -42,7 +42,7 @@ pub struct Entry {
 
 impl Entry {
     fn new(name: &[u8]) -> Entry {
-        Entry { name: Name::from_slice(name), value: Value::new() }
+        Entry { name: Name::from(name), value: Value::new() }
     }
 }
 
@@ -98,12 +98,12 @@ impl Table for Sharded {
     // This works as in the store. DashMap does not allow it, because a thread that holds two
     // references at once can deadlock.
     fn prefetch(&self, names: &[[u8; 16]]) {
-        let hashes: SmallVec<[u64; PIPELINE]> = names.iter().map(|name| hash_name(name)).collect();
+        let hashes: SmallVec<u64, PIPELINE> = names.iter().map(|name| hash_name(name)).collect();
         hashes.iter().for_each(|hash| _ = black_box(self.shard(*hash).is_locked()));
         let held = hashes.iter().filter_map(|hash| Some((self.shard(*hash).try_read()?, *hash)));
-        let held: SmallVec<[_; PIPELINE]> = held.collect();
+        let held: SmallVec<_, PIPELINE> = held.collect();
         let places = held.iter().filter_map(|(shard, hash)| shard.iter_hash(*hash).next());
-        let places: SmallVec<[&Entry; PIPELINE]> = places.collect();
+        let places: SmallVec<&Entry, PIPELINE> = places.collect();
         for entry in places {
             black_box((entry.name.first(), entry.value.count.load(Relaxed)));
         }
@@ -119,7 +119,7 @@ impl Table for Inline {
     }
 
     fn insert(&self, name: &[u8]) {
-        self.0.insert(Name::from_slice(name), Value::new());
+        self.0.insert(Name::from(name), Value::new());
     }
 
     fn add(&self, name: &[u8]) -> bool {

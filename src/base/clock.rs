@@ -39,7 +39,7 @@ impl Clock {
         let next = |last| Some(Stamp(last).next(now_ms).0);
         // The closure never returns `None`, so both arms hold the stamp before the new one.
         let (Ok(last) | Err(last)) =
-            self.last.0.fetch_update(Ordering::Relaxed, Ordering::Relaxed, next);
+            self.last.0.try_update(Ordering::Relaxed, Ordering::Relaxed, next);
         Stamp(last).next(now_ms)
     }
 

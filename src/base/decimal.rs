@@ -212,15 +212,15 @@ fn write_parts(
     fraction: u64,
 ) -> fmt::Result {
     // One call makes `to_string` allocate once.
-    let mut text: SmallVec<[u8; 64]> = SmallVec::new();
+    let mut text: SmallVec<u8, 64> = SmallVec::new();
     text.extend(is_negative.then_some(b'-'));
-    text.extend_from_slice(whole.as_bytes());
+    text.extend_from_slice_copy(whole.as_bytes());
     if fraction > 0 {
         let mut buffer = itoa::Buffer::new();
         let digits = buffer.format(fraction);
         text.push(b'.');
         text.resize(text.len() + PLACES - digits.len(), b'0');
-        text.extend_from_slice(digits.trim_end_matches('0').as_bytes());
+        text.extend_from_slice_copy(digits.trim_end_matches('0').as_bytes());
     }
     f.write_str(str::from_utf8(&text).map_err(|_| fmt::Error)?)
 }

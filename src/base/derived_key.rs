@@ -51,9 +51,9 @@ impl Derived {
 
     /// As [`Derived::name`], without an allocation for a name of the usual length.
     #[inline]
-    pub fn short_name(self, source: &[u8]) -> SmallVec<[u8; 64]> {
+    pub fn short_name(self, source: &[u8]) -> SmallVec<u8, 64> {
         let mut name = SmallVec::new();
-        self.parts(source).into_iter().for_each(|part| name.extend_from_slice(part));
+        self.parts(source).into_iter().for_each(|part| name.extend_from_slice_copy(part));
         name
     }
 

@@ -10,7 +10,7 @@ use super::number::{parse_i64, parse_u64};
 use super::strtod::{self, Literal};
 
 /// The string of a double, which is short enough to need no heap.
-pub type DoubleText = SmallVec<[u8; 32]>;
+pub type DoubleText = SmallVec<u8, 32>;
 
 /// Whole numbers up to this magnitude (`LLONG_MAX / 2`) are written as integers.
 const MAX_WRITTEN_AS_INTEGER: f64 = (i64::MAX / 2) as f64;
@@ -76,7 +76,7 @@ pub fn format_f64_long(value: f64) -> DoubleText {
     if !(-4..17).contains(&exponent) {
         shortest.write_scientific(exponent, 2, &mut out);
     } else if power >= 0 {
-        out.extend_from_slice(&shortest.digits);
+        out.extend_from_slice_copy(&shortest.digits);
         pad_zeros(&mut out, power);
     } else {
         shortest.write_plain_fraction(&mut out);
@@ -93,13 +93,13 @@ fn round_hexadecimal(text: &str) -> Option<f64> {
 /// that Grisu2 finds, with an exponent where the plain form would be long.
 pub fn format_f64(value: f64) -> DoubleText {
     if value.is_nan() {
-        DoubleText::from_slice(b"nan")
+        DoubleText::from(b"nan")
     } else if value.is_infinite() {
-        DoubleText::from_slice(if value > 0.0 { b"inf" } else { b"-inf" })
+        DoubleText::from(if value > 0.0 { &b"inf"[..] } else { b"-inf" })
     } else if value == 0.0 {
-        DoubleText::from_slice(if value.is_sign_negative() { b"-0" } else { b"0" })
+        DoubleText::from(if value.is_sign_negative() { &b"-0"[..] } else { b"0" })
     } else if value.abs() <= MAX_WRITTEN_AS_INTEGER && value.fract() == 0.0 {
-        DoubleText::from_slice(itoa::Buffer::new().format(value as i64).as_bytes())
+        DoubleText::from(itoa::Buffer::new().format(value as i64).as_bytes())
     } else {
         let mut text = DoubleText::new();
         if value < 0.0 {
@@ -128,7 +128,7 @@ impl Shortest {
         let count = self.digits.len() as i32;
         let exponent = self.power + count - 1;
         if self.power >= 0 && exponent < count + 7 {
-            out.extend_from_slice(&self.digits);
+            out.extend_from_slice_copy(&self.digits);
             pad_zeros(out, self.power);
         } else if self.power < 0 && (self.power > -7 || exponent.abs() < 4) {
             self.write_plain_fraction(out);
@@ -140,25 +140,25 @@ impl Shortest {
     fn write_plain_fraction(&self, out: &mut DoubleText) {
         let whole_digits = self.digits.len() as i32 + self.power;
         let (whole, fraction) = self.digits.split_at(whole_digits.max(0) as usize);
-        out.extend_from_slice(if whole.is_empty() { b"0" } else { whole });
+        out.extend_from_slice_copy(if whole.is_empty() { b"0" } else { whole });
         out.push(b'.');
         pad_zeros(out, -whole_digits);
-        out.extend_from_slice(fraction);
+        out.extend_from_slice_copy(fraction);
     }
 
     /// Writes the number with an exponent of at least `exponent_digits` digits.
     fn write_scientific(&self, exponent: i32, exponent_digits: usize, out: &mut DoubleText) {
         let (lead, rest) = self.digits.split_at(1);
-        out.extend_from_slice(lead);
+        out.extend_from_slice_copy(lead);
         if !rest.is_empty() {
             out.push(b'.');
-            out.extend_from_slice(rest);
+            out.extend_from_slice_copy(rest);
         }
-        out.extend_from_slice(if exponent < 0 { b"e-" } else { b"e+" });
+        out.extend_from_slice_copy(if exponent < 0 { b"e-" } else { b"e+" });
         let mut buffer = itoa::Buffer::new();
         let exponent = buffer.format(exponent.unsigned_abs());
         pad_zeros(out, exponent_digits as i32 - exponent.len() as i32);
-        out.extend_from_slice(exponent.as_bytes());
+        out.extend_from_slice_copy(exponent.as_bytes());
     }
 }
 
@@ -171,7 +171,7 @@ struct Scientific(DoubleText);
 
 impl Write for Scientific {
     fn write_str(&mut self, part: &str) -> fmt::Result {
-        self.0.extend_from_slice(part.as_bytes());
+        self.0.extend_from_slice_copy(part.as_bytes());
         Ok(())
     }
 }

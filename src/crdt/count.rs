@@ -5,7 +5,7 @@ use headcount_base::{Replica, Stamp, Tag};
 use smallvec::SmallVec;
 
 /// The cells of a counter, ordered by replica. Most groups have only a few nodes.
-pub type PlainCells = SmallVec<[(Replica, PlainCell); 3]>;
+pub type PlainCells = SmallVec<(Replica, PlainCell), 3>;
 
 /// A counter with one generation that was never set or reset, and whose cells each have an
 /// increment.

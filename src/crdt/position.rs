@@ -16,7 +16,7 @@ use headcount_base::{Name, Stamp, Tag};
 use smallvec::SmallVec;
 use std::cmp::Ordering;
 
-type Bytes = SmallVec<[u8; 48]>;
+type Bytes = SmallVec<u8, 48>;
 
 /// The first byte of the position of an element that was pushed on the left; `RIGHT` is that for
 /// the right.
@@ -54,7 +54,7 @@ pub(super) fn pushed(end: End, last: Option<&[u8]>, id: ElementId) -> Name {
     match end {
         End::Right => {
             name.push(RIGHT);
-            name.extend_from_slice(&id.bytes());
+            name.extend_from_slice_copy(&id.bytes());
         }
         End::Left => {
             name.push(LEFT);
@@ -106,7 +106,7 @@ pub(super) fn replaced(
         Some(len @ 2..) => &old[..len],
         _ => old,
     };
-    let name = with_id(Bytes::from_slice(prefix), id);
+    let name = with_id(Bytes::from(prefix), id);
     let fits = left.is_none_or(|left| *left < *name) && right.is_none_or(|right| *name < *right);
     if fits { name } else { inserted(left, right, id) }
 }
@@ -188,7 +188,7 @@ fn restore_replacement(kind: u8, numbers: &[u8], latest: Tag) -> Name {
     let mut reader = Reader::new(numbers);
     let [age_ms, count] = [(); 2].map(|()| reader.varint().unwrap_or_default());
     let stamp = Stamp::new(latest.stamp.ms().wrapping_sub(age_ms), count).unwrap_or_default();
-    let prefix = Bytes::from_slice(&replaced_position(kind, stamp, latest));
+    let prefix = Bytes::from(&*replaced_position(kind, stamp, latest));
     with_id(prefix, ElementId { tag: latest, nth: 0 })
 }
 
@@ -209,12 +209,12 @@ pub(super) fn restore(short: &[u8], latest: Tag) -> Name {
     match kind {
         PUSHED_RIGHT => pushed(End::Right, None, id),
         PUSHED_LEFT => pushed(End::Left, None, id),
-        _ => with_id(Bytes::from_slice(prefix), id),
+        _ => with_id(Bytes::from(prefix), id),
     }
 }
 
 fn with_id(mut prefix: Bytes, id: ElementId) -> Name {
-    prefix.extend_from_slice(&id.bytes());
+    prefix.extend_from_slice_copy(&id.bytes());
     Name::from_slice(&prefix)
 }
 

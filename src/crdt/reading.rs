@@ -49,8 +49,8 @@ pub struct StringParts<'a> {
     counted: bool,
     /// The bits of each generation, oldest first. Those of a later generation hide those of an
     /// earlier one.
-    bits: SmallVec<[&'a BitOverlay; 1]>,
-    registers: SmallVec<[&'a RegisterOverlay; 1]>,
+    bits: SmallVec<&'a BitOverlay, 1>,
+    registers: SmallVec<&'a RegisterOverlay, 1>,
 }
 
 /// A string with bits written over it. Sections of it can be read without building the whole
@@ -58,7 +58,7 @@ pub struct StringParts<'a> {
 #[derive(Clone, Debug)]
 pub struct LayeredBase<'a> {
     base: &'a [u8],
-    bits: SmallVec<[&'a BitOverlay; 1]>,
+    bits: SmallVec<&'a BitOverlay, 1>,
 }
 
 impl LayeredBase<'_> {

@@ -22,7 +22,7 @@ pub struct Encoder {
     out: Vec<u8>,
     base_ms: u64,
     /// The first replicas, in the order of their numbers. Most batches have no others.
-    first: SmallVec<[Replica; FIRST_MAX]>,
+    first: SmallVec<Replica, FIRST_MAX>,
     /// The further replicas and their numbers.
     others: BTreeMap<Replica, u64>,
     is_in_memory: bool,

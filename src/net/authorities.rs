@@ -112,7 +112,7 @@ impl Authorities {
         algorithms: &WebPkiSupportedAlgorithms,
     ) -> bool {
         let Ok(parsed) = Certificate::from_der(certificate) else { return false };
-        let validity = &parsed.tbs_certificate.validity;
+        let validity = parsed.tbs_certificate().validity();
         let (begin, end) = (validity.not_before, validity.not_after);
         let is_valid = (begin.to_unix_duration().as_secs()..=end.to_unix_duration().as_secs())
             .contains(&now.as_secs());
@@ -129,7 +129,7 @@ impl Authorities {
 fn allows(certificate: &Certificate, usage: CertificateUsage) -> bool {
     const KNOWN: [ObjectIdentifier; 4] =
         [BasicConstraints::OID, KeyUsage::OID, ExtendedKeyUsage::OID, SubjectAltName::OID];
-    let mut extensions = certificate.tbs_certificate.extensions.iter().flatten();
+    let mut extensions = certificate.tbs_certificate().extensions().into_iter().flatten();
     extensions.all(|extension| match extension.extn_id {
         ExtendedKeyUsage::OID => ExtendedKeyUsage::from_der(extension.extn_value.as_bytes())
             .is_ok_and(|usages| usages.0.iter().any(|it| [usage.oid(), ANY_USAGE].contains(it))),
@@ -145,23 +145,24 @@ fn has_signed(
     parsed: &Certificate,
     algorithms: &WebPkiSupportedAlgorithms,
 ) -> Option<bool> {
-    let authority = Certificate::from_der(authority).ok()?.tbs_certificate;
+    let authority = Certificate::from_der(authority).ok()?;
+    let authority = authority.tbs_certificate();
     let has_limits =
         |extension: &x509_cert::ext::Extension| extension.extn_id == NameConstraints::OID;
-    if authority.subject != parsed.tbs_certificate.issuer
-        || authority.extensions.iter().flatten().any(has_limits)
+    if authority.subject() != parsed.tbs_certificate().issuer()
+        || authority.extensions().into_iter().flatten().any(has_limits)
     {
         return Some(false);
     }
     // The signed part exactly as it arrived.
-    let parts = SliceReader::new(certificate)
-        .ok()?
-        .sequence(|parts| Ok([parts.tlv_bytes()?, parts.tlv_bytes()?, parts.tlv_bytes()?]));
+    let parts = SliceReader::new(certificate).ok()?.sequence(|parts| {
+        x509_cert::der::Result::Ok([parts.tlv_bytes()?, parts.tlv_bytes()?, parts.tlv_bytes()?])
+    });
     let [signed, ..] = parts.ok()?;
-    let key = SubjectPublicKeyInfoDer::from(authority.subject_public_key_info.to_der().ok()?);
+    let key = SubjectPublicKeyInfoDer::from(authority.subject_public_key_info().to_der().ok()?);
     let key = RawPublicKeyEntity::try_from(&key).ok()?;
-    let algorithm = parsed.signature_algorithm.to_der().ok()?;
-    let signature = parsed.signature.as_bytes()?;
+    let algorithm = parsed.signature_algorithm().to_der().ok()?;
+    let signature = parsed.signature().as_bytes()?;
     Some(algorithms.all.iter().any(|known| {
         // The provider names algorithms without the header of their DER, which has two bytes.
         algorithm.get(2..) == Some(known.signature_alg_id().as_ref())

@@ -75,9 +75,10 @@ impl Expiry {
     /// Returns the end of each certificate. `directive` names their file.
     pub(crate) fn of_all(certificates: &[CertificateDer<'_>], directive: &str) -> Vec<Expiry> {
         let expiry = |certificate: &CertificateDer<'_>| {
-            let tbs = Certificate::from_der(certificate).ok()?.tbs_certificate;
-            let at_s = tbs.validity.not_after.to_unix_duration().as_secs();
-            Some(Expiry { at_s, name: format!("{} in {directive}", tbs.subject) })
+            let parsed = Certificate::from_der(certificate).ok()?;
+            let tbs = parsed.tbs_certificate();
+            let at_s = tbs.validity().not_after.to_unix_duration().as_secs();
+            Some(Expiry { at_s, name: format!("{} in {directive}", tbs.subject()) })
         };
         certificates.iter().filter_map(expiry).collect()
     }
@@ -88,12 +89,12 @@ pub(crate) fn user_names(
     certificate: &CertificateDer<'_>,
     field: TlsAuthClientsUser,
 ) -> Option<Vec<Vec<u8>>> {
-    let parse = || Some(Certificate::from_der(certificate).ok()?.tbs_certificate);
+    let parse = || Certificate::from_der(certificate).ok();
     match field {
         TlsAuthClientsUser::Off => None,
         TlsAuthClientsUser::CommonName => {
-            let subject = parse()?.subject;
-            let mut attributes = subject.0.iter().flat_map(|names| names.0.iter());
+            let parsed = parse()?;
+            let mut attributes = parsed.tbs_certificate().subject().iter();
             let name = &attributes.find(|attribute| attribute.oid == COMMON_NAME)?.value;
             Some(vec![match name.tag() {
                 Tag::BmpString => BmpString::from_ucs2(name.value()).ok()?.to_string().into(),
@@ -101,7 +102,7 @@ pub(crate) fn user_names(
             }])
         }
         TlsAuthClientsUser::Uri => {
-            let (_, SubjectAltName(names)) = parse()?.get().ok()??;
+            let (_, SubjectAltName(names)) = parse()?.tbs_certificate().get_extension().ok()??;
             let uri = |name: &GeneralName| match name {
                 GeneralName::UniformResourceIdentifier(uri) => Some(uri.as_bytes().to_vec()),
                 _ => None,

@@ -30,7 +30,7 @@ impl TlsIdentity {
         let signing = signing.map_err(|_| CertificateError::UnreadableKey(key.to_owned()))?;
         let certified = chain.first().and_then(|own| Certificate::from_der(own).ok());
         let certified =
-            certified.and_then(|own| own.tbs_certificate.subject_public_key_info.to_der().ok());
+            certified.and_then(|own| own.tbs_certificate().subject_public_key_info().to_der().ok());
         if let (Some(own), Some(certified)) = (signing.public_key(), certified)
             && own.as_ref() != certified
         {

@@ -2,13 +2,12 @@
 //! somebody who has the file, but Redis reads them, and a key has to be readable to be replaced.
 
 use aes::cipher::block_padding::Pkcs7;
-use aes::cipher::{BlockDecryptMut, KeyIvInit};
+use aes::cipher::{BlockModeDecrypt, KeyIvInit};
 use md5::{Digest, Md5};
 use pkcs8::der::asn1::OctetStringRef;
-use pkcs8::der::{Decode, Reader, SliceReader};
+use pkcs8::der::{self, Decode, Reader, SliceReader};
 use pkcs8::spki::AlgorithmIdentifierRef;
 use pkcs12::kdf::{Pkcs12KeyType, derive_key_utf8};
-use pkcs12::pbe_params::Pkcs12PbeParams;
 use pkcs12::{
     PKCS_12_PBE_WITH_SHAAND2_KEY_TRIPLE_DES_CBC, PKCS_12_PBE_WITH_SHAAND3_KEY_TRIPLE_DES_CBC,
 };
@@ -63,20 +62,22 @@ fn derive_traditional(password: &[u8], salt: &[u8], length: usize) -> Option<Vec
 pub(crate) fn decrypt_pkcs12(der: &[u8], password: &[u8]) -> Option<Vec<u8>> {
     let mut reader = SliceReader::new(der).ok()?;
     let parts = reader.sequence(|parts| {
-        Ok((AlgorithmIdentifierRef::decode(parts)?, OctetStringRef::decode(parts)?))
+        der::Result::Ok((AlgorithmIdentifierRef::decode(parts)?, <&OctetStringRef>::decode(parts)?))
     });
     let (algorithm, body) = parts.ok()?;
-    let key_bytes = match algorithm.oid {
-        PKCS_12_PBE_WITH_SHAAND3_KEY_TRIPLE_DES_CBC => 24,
-        PKCS_12_PBE_WITH_SHAAND2_KEY_TRIPLE_DES_CBC => 16,
+    // The crates pkcs8 and pkcs12 use different releases of der, so they share no type.
+    let key_bytes = match algorithm.oid.as_bytes() {
+        oid if oid == PKCS_12_PBE_WITH_SHAAND3_KEY_TRIPLE_DES_CBC.as_bytes() => 24,
+        oid if oid == PKCS_12_PBE_WITH_SHAAND2_KEY_TRIPLE_DES_CBC.as_bytes() => 16,
         _ => return None,
     };
-    let params: Pkcs12PbeParams = algorithm.parameters?.decode_as().ok()?;
-    let iterations =
-        Some(params.iterations).filter(|count| (1..=MAX_ITERATIONS).contains(count))?;
+    let parameters = algorithm.parameters?.sequence(|parts| {
+        der::Result::Ok((<&OctetStringRef>::decode(parts)?, i32::decode(parts)?))
+    });
+    let (salt, iterations) = parameters.ok().filter(|it| (1..=MAX_ITERATIONS).contains(&it.1))?;
     let password = std::str::from_utf8(password).ok()?;
     let derive = |kind, length| {
-        derive_key_utf8::<Sha1>(password, params.salt.as_bytes(), kind, iterations, length).ok()
+        derive_key_utf8::<Sha1>(password, salt.as_bytes(), kind, iterations, length).ok()
     };
     let (key, iv) =
         (derive(Pkcs12KeyType::EncryptionKey, key_bytes)?, derive(Pkcs12KeyType::Iv, 8)?);
@@ -86,6 +87,6 @@ pub(crate) fn decrypt_pkcs12(der: &[u8], password: &[u8]) -> Option<Vec<u8>> {
     }
 }
 
-fn decrypt<D: KeyIvInit + BlockDecryptMut>(key: &[u8], iv: &[u8], body: &[u8]) -> Option<Vec<u8>> {
-    D::new_from_slices(key, iv).ok()?.decrypt_padded_vec_mut::<Pkcs7>(body).ok()
+fn decrypt<D: KeyIvInit + BlockModeDecrypt>(key: &[u8], iv: &[u8], body: &[u8]) -> Option<Vec<u8>> {
+    D::new_from_slices(key, iv).ok()?.decrypt_padded_vec::<Pkcs7>(body).ok()
 }

@@ -4,7 +4,7 @@
 use super::certificates::{CertificateError, read};
 use super::old_encryption::{decrypt_pkcs12, decrypt_traditional};
 use super::pem::PemSection;
-use pkcs8::EncryptedPrivateKeyInfo;
+use pkcs8::EncryptedPrivateKeyInfoRef;
 use pkcs8::der::{AnyRef, Decode};
 use rustls::pki_types::{PrivateKeyDer, PrivatePkcs1KeyDer, PrivatePkcs8KeyDer, PrivateSec1KeyDer};
 use std::path::Path;
@@ -48,7 +48,7 @@ pub(crate) fn read_key(
 }
 
 fn decrypt_pkcs8(der: &[u8], password: &[u8]) -> Option<Vec<u8>> {
-    match EncryptedPrivateKeyInfo::from_der(der) {
+    match EncryptedPrivateKeyInfoRef::from_der(der) {
         Ok(key) => Some(key.decrypt(password).ok()?.as_bytes().to_vec()),
         Err(_) => decrypt_pkcs12(der, password),
     }

@@ -223,10 +223,10 @@ fn is_named(certificate: &CertificateDer<'_>, name: &ServerName<'_>) -> bool {
         return true;
     }
     let Ok(parsed) = Certificate::from_der(certificate) else { return false };
-    let tbs = parsed.tbs_certificate;
+    let tbs = parsed.tbs_certificate();
     let has_names =
-        matches!(tbs.get::<x509_cert::ext::pkix::SubjectAltName>(), Err(_) | Ok(Some(_)));
-    let mut attributes = tbs.subject.0.iter().flat_map(|names| names.0.iter());
+        matches!(tbs.get_extension::<x509_cert::ext::pkix::SubjectAltName>(), Err(_) | Ok(Some(_)));
+    let mut attributes = tbs.subject().iter();
     let name = name.to_str();
     !has_names
         && attributes.any(|attribute| {
@@ -240,8 +240,8 @@ fn key_of_old(certificate: &CertificateDer<'_>) -> Option<SubjectPublicKeyInfoDe
     if ParsedCertificate::try_from(certificate).is_ok() {
         return None;
     }
-    let tbs = Certificate::from_der(certificate).ok()?.tbs_certificate;
-    Some(tbs.subject_public_key_info.to_der().ok()?.into())
+    let parsed = Certificate::from_der(certificate).ok()?;
+    Some(parsed.tbs_certificate().subject_public_key_info().to_der().ok()?.into())
 }
 
 fn verify_tls12(

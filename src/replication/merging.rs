@@ -139,7 +139,7 @@ impl Merger {
     ) {
         let MergeTarget { keyspace, quorum_prefixes, now, .. } = *target;
         let slots = target.moves.table();
-        let hashes: SmallVec<[u64; 4]> = states.iter().map(|it| hash_name(&it.name)).collect();
+        let hashes: SmallVec<u64, 4> = states.iter().map(|it| hash_name(&it.name)).collect();
         let mut lookahead = Lookahead::new(keyspace, states[0].db, &hashes);
         for (at, (ReceivedState { db, name, state }, &hash)) in
             states.iter().zip(&hashes).enumerate()

@@ -155,7 +155,7 @@ impl SlotMap {
 
     fn rehash(&mut self) {
         let is_divided = !self.groups.is_empty() || !self.assignments.is_empty();
-        let bytes = postcard::to_stdvec(&(&self.groups, &self.assignments)).unwrap_or_default();
+        let bytes = postcard::to_vec(&(&self.groups, &self.assignments)).unwrap_or_default();
         self.hash = if is_divided { xxh3_64(&bytes).max(1) } else { 0 };
     }
 
@@ -323,7 +323,7 @@ impl SlotMap {
     /// Encodes the map.
     pub(crate) fn to_bytes(&self) -> Vec<u8> {
         // Serialising plain structures into memory cannot fail.
-        postcard::to_stdvec(self).unwrap_or_default()
+        postcard::to_vec(self).unwrap_or_default()
     }
 
     /// Decodes a map; `None` if the bytes are not one. Later releases may append fields.

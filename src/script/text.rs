@@ -54,7 +54,7 @@ pub fn digest_of(body: &[u8]) -> Digest {
 fn hexadecimal(bytes: &[u8]) -> Digest {
     const DIGITS: &[u8; 16] = b"0123456789abcdef";
     let mut digest = [b'0'; 40];
-    for (pair, byte) in digest.chunks_exact_mut(2).zip(bytes) {
+    for (pair, byte) in digest.as_chunks_mut::<2>().0.iter_mut().zip(bytes) {
         pair[0] = DIGITS[usize::from(byte >> 4)];
         pair[1] = DIGITS[usize::from(byte & 15)];
     }

@@ -41,15 +41,12 @@ pub fn peak_bytes() -> u64 {
 /// Returns unused memory of the allocator to the system: memory that the calling thread has freed,
 /// and memory that it allocated and other threads have freed.
 pub fn purge() {
-    // SAFETY: mi_collect may be called at any time from any thread (mimalloc's documentation). It
-    // frees unused memory and touches nothing that is allocated.
-    unsafe { libmimalloc_sys::mi_collect(true) }
+    mimalloc::collect(true);
 }
 
 /// Takes back the blocks that the calling thread has allocated and other threads have freed.
 pub fn take_back_freed() {
-    // SAFETY: as in `purge`.
-    unsafe { libmimalloc_sys::mi_collect(false) }
+    mimalloc::collect(false);
 }
 
 fn count(bytes: i64) {

@@ -10,12 +10,9 @@ pub fn repository() -> &'static Path {
 
 /// Returns the path of the program that was built with the running test or benchmark.
 pub fn built_program() -> PathBuf {
-    // Older releases of Cargo set the variable only while they compile. They put tests into the
-    // folder `deps` beside the program.
-    env::var_os("CARGO_BIN_EXE_headcount").map(PathBuf::from).unwrap_or_else(|| {
-        let test = env::current_exe().expect("the path of this program");
-        test.parent().expect("a folder").with_file_name("headcount")
-    })
+    env::var_os("CARGO_BIN_EXE_headcount")
+        .expect("a test or benchmark that Cargo has started")
+        .into()
 }
 
 /// Returns the path of the program under test: [`built_program`], or `HEADCOUNT_TESTS_PROGRAM`

@@ -116,7 +116,7 @@ impl Batch<'_, '_> {
         {
             return false;
         }
-        let keys: SmallVec<[(KeyRef<'_>, ()); DIRECT_MAX_KEYS]> =
+        let keys: SmallVec<(KeyRef<'_>, ()), DIRECT_MAX_KEYS> =
             names.iter().map(|name| (KeyRef::new(session.db, name), ())).collect();
         let (start, protocol) = (out.len(), session.protocol);
         let access =
@@ -146,7 +146,7 @@ impl Batch<'_, '_> {
         if plan.next < plan.loaded {
             return;
         }
-        let mut hashes: SmallVec<[u64; 2 * DIRECT_MAX_KEYS]> = SmallVec::new();
+        let mut hashes: SmallVec<u64, { 2 * DIRECT_MAX_KEYS }> = SmallVec::new();
         for (planned, args) in plan.ahead().iter().zip(requests) {
             hashes.extend(planned.hash);
             let second = planned.entry.and_then(|entry| entry.fixed_keys.as_ref()?.get(1));
@@ -266,7 +266,7 @@ fn group<'a>(
     db: u16,
     planned: &[Planned],
     requests: impl Iterator<Item = Args<'a>>,
-) -> SmallVec<[(KeyRef<'a>, DirectRequest<'a>); DIRECT_MAX_KEYS]> {
+) -> SmallVec<(KeyRef<'a>, DirectRequest<'a>), DIRECT_MAX_KEYS> {
     let join = |(planned, args): (&Planned, Args<'a>)| {
         let (entry, run) = planned.direct()?;
         let key = KeyRef { db, name: args.get(entry.only_key?)?, hash: planned.hash? };

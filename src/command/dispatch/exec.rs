@@ -242,7 +242,7 @@ fn open<'k>(
     now_ms: u64,
 ) -> Option<Keys<'k>> {
     let requests = queue.requests();
-    let mut keys: SmallVec<[KeyRef<'_>; 16]> = watched.iter().map(WatchedKey::key).collect();
+    let mut keys: SmallVec<KeyRef<'_>, 16> = watched.iter().map(WatchedKey::key).collect();
     let each_database = |request: &Queued| {
         let (request, args) = (*request, queue.args(request));
         queue.databases_of(&request).iter().map(move |db| (request, *db, args))

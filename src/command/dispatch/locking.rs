@@ -5,7 +5,7 @@ use crate::table::{Command, Flags, Reach};
 use crate::{Args, ResolvedRequest, shared::sort_options};
 use headcount_base::number::parse_i64;
 use headcount_store::{KeyRef, Keys, Keyspace, Mode, Scope, once_tokens};
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 /// Returns the mode in which a command's keys are locked first. If the command returns
 /// `NeedsExclusive`, it runs again with [`Mode::Exclusive`].
@@ -69,7 +69,7 @@ pub(crate) fn keys<'a>(
     keyspace: &Keyspace,
     request: &ResolvedRequest<'a>,
     db: u16,
-) -> SmallVec<[KeyRef<'a>; 16]> {
+) -> SmallVec<KeyRef<'a>, 16> {
     let (reach, args) = (request.entry.command.reach, request.args);
     if !matches!(reach, Reach::Databases | Reach::Token) {
         return request.keys().map(|name| KeyRef::new(db, name)).collect();
@@ -77,7 +77,7 @@ pub(crate) fn keys<'a>(
     let command = nested_command(request.entry.command, args).unwrap_or(request.entry).command;
     let databases = match command.reach {
         Reach::Databases => databases_of(keyspace, db, args),
-        _ => smallvec![db],
+        _ => SmallVec::from([db]),
     };
     let token = args.get(1).filter(|_| reach == Reach::Token).map(once_tokens::to_lock);
     let in_each = |name| databases.iter().map(move |db| KeyRef::new(*db, name));
@@ -87,11 +87,11 @@ pub(crate) fn keys<'a>(
 /// Returns the databases that a request may access, each once: the connection's own, and every
 /// number among its arguments. Locking too many is harmless, so the syntax of COPY, MOVE and SWAPDB
 /// is not parsed here.
-pub(crate) fn databases_of(keyspace: &Keyspace, db: u16, args: Args<'_>) -> SmallVec<[u16; 4]> {
+pub(crate) fn databases_of(keyspace: &Keyspace, db: u16, args: Args<'_>) -> SmallVec<u16, 4> {
     let named = args.iter().skip(1).filter_map(parse_i64);
     let known = named.filter_map(|number| u16::try_from(number).ok());
     let known = known.filter(|number| *number < keyspace.databases());
-    let mut databases: SmallVec<[u16; 4]> = std::iter::once(db).chain(known).collect();
+    let mut databases: SmallVec<u16, 4> = std::iter::once(db).chain(known).collect();
     databases.sort_unstable();
     databases.dedup();
     databases

@@ -17,7 +17,7 @@ const TWICE: CommandError = CommandError::fixed("ERR each limit needs a key of i
 const STEP: usize = 4;
 
 /// The requests of MLIMIT, each with the position of its key among the arguments.
-pub(crate) type LimitRequests = SmallVec<[(usize, LimitRequest); 4]>;
+pub(crate) type LimitRequests = SmallVec<(usize, LimitRequest), 4>;
 
 /// The options that apply to all limits of a request.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -86,7 +86,7 @@ pub(crate) fn parse_limits(
         let request = options.request(args, at + 1, "mlimit")?;
         requests.push((at, LimitRequest { amount: number(&args[at + 3])?, ..request }));
     }
-    let mut keys: SmallVec<[&[u8]; 4]> = requests.iter().map(|(at, _)| &args[*at]).collect();
+    let mut keys: SmallVec<&[u8], 4> = requests.iter().map(|(at, _)| &args[*at]).collect();
     keys.sort_unstable();
     if keys.windows(2).any(|pair| pair[0] == pair[1]) {
         return Err(TWICE);

@@ -46,13 +46,13 @@ pub(crate) fn linearizable(request: &LinearizableRequest<'_>) -> Translated {
 /// Implements `MLIMIT numkeys key maximum seconds amount … [ID name] [FORCE]`.
 pub(crate) fn mlimit(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let (options, requests) = parse_limits(call.args)?;
-    let mut limits: SmallVec<[(KeyRef<'_>, LimitRequest, LimitUsage); 4]> = SmallVec::new();
+    let mut limits: SmallVec<(KeyRef<'_>, LimitRequest, LimitUsage), 4> = SmallVec::new();
     for (at, request) in requests {
         let key = call.key(at);
         limits.push((key, request, call.keys.limit_usage(key, options.name)?));
     }
     let pass = limits.iter().all(|(_, request, usage)| request.passes(usage));
-    let mut answers: SmallVec<[LimitAnswer; 4]> = SmallVec::new();
+    let mut answers: SmallVec<LimitAnswer, 4> = SmallVec::new();
     let takes_any = limits.iter().any(|(_, request, _)| request.amount > 0);
     if pass {
         check(call, takes_any)?;

@@ -25,7 +25,7 @@ pub struct KeyArgument {
 pub enum KeyArguments {
     /// The keys are at the same positions in all requests for the command.
     Fixed(&'static [KeyArgument]),
-    Found(SmallVec<[KeyArgument; 4]>),
+    Found(SmallVec<KeyArgument, 4>),
 }
 
 impl Deref for KeyArguments {
@@ -126,7 +126,7 @@ fn row(place: KeyPositions, args: Args<'_>) -> impl Iterator<Item = usize> + Clo
 }
 
 /// Returns the indexes of a place that depends on the other arguments.
-fn scattered(place: KeyPositions, args: Args<'_>) -> SmallVec<[usize; 4]> {
+fn scattered(place: KeyPositions, args: Args<'_>) -> SmallVec<usize, 4> {
     match place {
         KeyPositions::Wrapped => wrapped(args),
         KeyPositions::Nested { at } => nested(nested_start(at, args), args),
@@ -141,7 +141,7 @@ fn scattered(place: KeyPositions, args: Args<'_>) -> SmallVec<[usize; 4]> {
 
 /// Returns the indexes of the keys of a command that is nested in the arguments of another. A
 /// nested command cannot contain a further one.
-fn nested(at: usize, args: Args<'_>) -> SmallVec<[usize; 4]> {
+fn nested(at: usize, args: Args<'_>) -> SmallVec<usize, 4> {
     let request = args.from(at);
     let Ok(entry) = resolve(request, None) else { return SmallVec::new() };
     let plain = |spec: &&KeySpec| {
@@ -152,7 +152,7 @@ fn nested(at: usize, args: Args<'_>) -> SmallVec<[usize; 4]> {
 }
 
 /// Returns the indexes of the keys of the command that SYNCED runs, which cannot be SYNCED.
-fn wrapped(args: Args<'_>) -> SmallVec<[usize; 4]> {
+fn wrapped(args: Args<'_>) -> SmallVec<usize, 4> {
     let request = args.from(WRAPPER_WORDS);
     let entry = resolve(request, None).ok().filter(|it| it.command.reach != Reach::Wrapped);
     let Some(entry) = entry else { return SmallVec::new() };

@@ -106,8 +106,8 @@ fn with_uses<T>(request: &ResolvedRequest<'_>, then: impl FnOnce(&AclRequest<'_>
         let needed = AccessMode { read: has("access"), write };
         Some(KeyUse { at: argument.at, key: args.get(argument.at)?, needed })
     };
-    let keys: SmallVec<[KeyUse<'_>; 4]> = key_arguments.iter().filter_map(key_use).collect();
-    let channels: SmallVec<[ChannelUse<'_>; 4]> = channels_of(row, *args).collect();
+    let keys: SmallVec<KeyUse<'_>, 4> = key_arguments.iter().filter_map(key_use).collect();
+    let channels: SmallVec<ChannelUse<'_>, 4> = channels_of(row, *args).collect();
     then(&AclRequest {
         command: entry.index,
         is_for_all: row.flags.has(Flags::NO_AUTH),

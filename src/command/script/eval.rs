@@ -20,7 +20,7 @@ pub(crate) fn run(
     let count = parse_i64(&call.args[2]).ok_or(CommandError::NOT_INTEGER)?;
     let keys = keys_given(call.args, count)?;
     let script = find(call)?;
-    let words: SmallVec<[&[u8]; 16]> = call.args.from(3).iter().collect();
+    let words: SmallVec<&[u8], 16> = call.args.from(3).iter().collect();
     let (keys, arguments) = words.split_at(keys);
     let result =
         run_script(call, Code::Script(&script), script.flags, keys, arguments, is_read_only);

@@ -15,7 +15,7 @@ pub(crate) fn run(call: &mut Call<'_, '_>, is_read_only: bool) -> Result<(), Com
     let (loaded, function) = libraries.find(&call.args[1]).ok_or(NOT_FOUND)?;
     let count = parse_i64(&call.args[2]).ok_or(NOT_A_COUNT)?;
     let keys = keys_given(call.args, count)?;
-    let words: SmallVec<[&[u8]; 16]> = call.args.from(3).iter().collect();
+    let words: SmallVec<&[u8], 16> = call.args.from(3).iter().collect();
     let (keys, arguments) = words.split_at(keys);
     let code = Code::Function(&loaded.library, &function.name);
     let result = run_script(call, code, function.flags.rules(), keys, arguments, is_read_only);

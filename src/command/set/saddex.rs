@@ -62,7 +62,7 @@ fn renew_directly(call: &mut DirectCall<'_, '_>) -> Result<DirectEffect, AccessE
     if at_ms <= now_ms {
         return Err(AccessError::NeedsExclusive);
     }
-    let names: SmallVec<[&[u8]; 4]> = names.iter().collect();
+    let names: SmallVec<&[u8], 4> = names.iter().collect();
     let added = call.key.add_members(&names, MemberDeadline::Set(Some(at_ms)))?;
     if added > 0 || seconds.is_none() {
         call.key.notify(EventClasses::SET, "sadd");

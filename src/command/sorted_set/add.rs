@@ -170,7 +170,7 @@ impl ZaddOptions {
     }
 }
 
-fn parse_scores(pairs: Args<'_>) -> Result<SmallVec<[f64; 4]>, CommandError> {
+fn parse_scores(pairs: Args<'_>) -> Result<SmallVec<f64, 4>, CommandError> {
     let scores = pairs.iter().step_by(2);
     scores.map(|text| parse_f64(text).ok_or(CommandError::NOT_FLOAT)).collect()
 }

@@ -103,7 +103,7 @@ impl<V: Value> Collection<V> {
         let find = |name: &[u8]| part_of(name, &range).map(Cow::Owned).or_else(|| self.find(name));
         // Most members of a long delta are looked up twice, so that they need not be copied.
         let (first, rest) = names.split_at(names.len().min(LONG_DELTA));
-        let mut changed = SmallVec::<[_; 1]>::with_capacity(first.len());
+        let mut changed = SmallVec::<_, 1>::with_capacity(first.len());
         for names in first.chunks(LOADED_AT_ONCE) {
             self.members.load_members(names.iter().map(|name| &**name));
             changed.extend(names.iter().filter_map(|name| Some((name, find(name)?))));

@@ -102,7 +102,7 @@ impl Dot {
 }
 
 /// The dots of a member. Those of three nodes need no allocation.
-pub(super) type Dots = SmallVec<[Dot; 3]>;
+pub(super) type Dots = SmallVec<Dot, 3>;
 
 #[cfg(test)]
 mod tests {

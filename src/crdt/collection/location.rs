@@ -91,7 +91,7 @@ impl<V: Value> Member<V> {
     /// Creates a member with a single live dot and no deadline.
     pub(crate) fn written(tag: Tag, value: V) -> Member<V> {
         let dot = Dot::new(tag.replica, tag.stamp, DotState::Live(Expiry::NONE));
-        Member::new(Dots::from_slice(&[dot]), value)
+        Member::new(Dots::from(&[dot]), value)
     }
 
     /// The tag of the member's dot, if it has only one, which is live and has no deadline.

@@ -210,7 +210,7 @@ impl<V: Value> Collection<V> {
         let live = self.members.iter().map(|known| (known.name(), known.member()));
         live.chain(self.dead()).flat_map(|(name, member)| {
             let additions = member.dots().iter().filter(|dot| dot.is_addition());
-            additions.map(|dot| (name, dot.tag(), dot.expiry())).collect::<SmallVec<[_; 1]>>()
+            additions.map(|dot| (name, dot.tag(), dot.expiry())).collect::<SmallVec<_, 1>>()
         })
     }
 

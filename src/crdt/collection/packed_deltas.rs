@@ -61,7 +61,7 @@ impl<V: Value> Packed<V> {
         part_of: impl Fn(PackedRecord<'_>, &DotRange) -> Option<Member<V>>,
     ) {
         let (mut header, is_all, drained) = (None, self.is_rewritten(), self.drained());
-        let changed: SmallVec<[_; 4]> = self.changed(drained, is_all).collect();
+        let changed: SmallVec<_, 4> = self.changed(drained, is_all).collect();
         let tracking = if is_all { self.tracking() } else { None };
         let seen = tracking.as_ref().map(|tracking| &tracking.seen);
         let (dot_range, members) = ((!is_all).then(|| self.dot_range()), changed.len());

@@ -165,7 +165,7 @@ impl<V: Value> Member<V> {
         let before = Stamp(created.0.checked_sub(1)?);
         let dot = Dot::new(CREATED_LATER, before, DotState::Live(Expiry::NONE));
         let is_needed = expiry.set_at > self.expiry().set_at && expiry.had_passed_at(created);
-        is_needed.then(|| Member::new(Dots::from_slice(&[dot]), V::default()))
+        is_needed.then(|| Member::new(Dots::from(&[dot]), V::default()))
     }
 
     /// Returns this expired member with its value reset, if `theirs` was created since and would

@@ -111,7 +111,7 @@ impl Key {
         ended: &[Tag],
     ) -> Dropped {
         let (due, mut parts) = (due.into(), Dropped::default().0);
-        self.generations.retain(|it| {
+        self.generations.retain_mut(|it| {
             if it.is_past(now_ms) {
                 return !ended.contains(&it.deadline.tag());
             } else if it.is_offer() {
@@ -139,14 +139,14 @@ impl Key {
     /// cells then apply to whatever string a peer has.
     pub fn drop_tombstones(&mut self, now_ms: u64) {
         self.generations
-            .retain(|generation| !generation.is_past(now_ms) && generation.drop_tombstones());
+            .retain_mut(|generation| !generation.is_past(now_ms) && generation.drop_tombstones());
     }
 
     /// Drops all tombstones and expired generations at once, on a node that has neither peers nor
     /// a log.
     pub fn collect_all(&mut self, now_ms: u64) {
         let upto = GcCycle(u32::MAX);
-        self.generations.retain(|generation| {
+        self.generations.retain_mut(|generation| {
             !generation.is_past(now_ms) && generation.collect(upto.into(), true)
         });
         self.generations.iter_mut().for_each(|generation| generation.counter.flatten());

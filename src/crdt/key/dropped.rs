@@ -18,7 +18,7 @@ const MEMBERS: u64 = 3;
 
 /// The parts that were dropped, each with the id of its generation.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Dropped(pub(super) SmallVec<[(Tag, DroppedPart); 1]>);
+pub struct Dropped(pub(super) SmallVec<(Tag, DroppedPart), 1>);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum DroppedPart {

@@ -17,7 +17,7 @@ pub struct ServedValue {
     /// Whether the other state has a deadline from before the key's creation that can win.
     meets_earlier_deadline: bool,
     /// The generations that had not expired.
-    ids: SmallVec<[Tag; 1]>,
+    ids: SmallVec<Tag, 1>,
     /// The string, if it has increments or registers.
     counted: Option<Vec<u8>>,
     /// The fields with increments that the other state has, with their values and deadlines.

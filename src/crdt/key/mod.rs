@@ -45,7 +45,7 @@ pub enum Deadline {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Key {
     /// The generations, ordered by id.
-    pub(crate) generations: SmallVec<[Generation; 1]>,
+    pub(crate) generations: SmallVec<Generation, 1>,
 }
 
 impl Key {

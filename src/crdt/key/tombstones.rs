@@ -77,7 +77,7 @@ impl Key {
     }
 
     /// The ids of the expired generations.
-    pub fn expired(&self, now_ms: u64) -> SmallVec<[Tag; 1]> {
+    pub fn expired(&self, now_ms: u64) -> SmallVec<Tag, 1> {
         let expired = self.generations.iter().filter(|generation| generation.is_past(now_ms));
         expired.map(Generation::id).collect()
     }
@@ -88,7 +88,7 @@ impl Key {
     }
 
     /// The id and the deadline's tag of each generation that has a deadline but no value.
-    pub fn unused_deadlines(&self) -> SmallVec<[(Tag, Tag); 1]> {
+    pub fn unused_deadlines(&self) -> SmallVec<(Tag, Tag), 1> {
         let empty =
             self.generations.iter().filter(|it| it.deadline.tag() != Tag::NEVER && !it.has_value());
         empty.map(|it| (it.id, it.deadline.tag())).collect()

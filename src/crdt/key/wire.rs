@@ -214,7 +214,7 @@ impl<'a> Decoder<'a> {
 
     /// Reads a whole key or a delta, to be merged into the local state.
     pub fn key(&mut self) -> Result<Key, Malformed> {
-        let mut generations: SmallVec<[Generation; 1]> = SmallVec::new();
+        let mut generations: SmallVec<Generation, 1> = SmallVec::new();
         loop {
             let flags = self.byte()?;
             if flags == NO_GENERATION && generations.is_empty() {

@@ -72,7 +72,7 @@ impl Score {
     /// The score of a member over several generations: their latest base, plus the increments of
     /// all of them.
     pub(crate) fn combined(scores: impl Iterator<Item = Score>) -> Option<f64> {
-        let scores: SmallVec<[ReplicaMap<ScoreShare>; 1]> =
+        let scores: SmallVec<ReplicaMap<ScoreShare>, 1> =
             scores.map(|score| score.0.widened()).collect();
         total(scores.iter().flat_map(|shares| shares.iter())).map(DoubleDouble::round)
     }
@@ -132,7 +132,7 @@ impl Score {
     }
 
     fn digest_of(&self, seed: u64, part: impl Fn(&ScoreShare) -> Option<ScoreShare>) -> u64 {
-        let mut bytes = SmallVec::<[u8; SHARE_BYTES]>::new();
+        let mut bytes = SmallVec::<u8, SHARE_BYTES>::new();
         let mut note = |replica: Replica, share: &ScoreShare| {
             let Some(ScoreShare { base, cell }) = part(share) else { return };
             let [[high, low], [high_reset, low_reset]] =
@@ -149,7 +149,7 @@ impl Score {
                 high_reset,
                 low_reset,
             ];
-            bytes.extend_from_slice(numbers.map(u64::to_le_bytes).as_flattened());
+            bytes.extend_from_slice_copy(numbers.map(u64::to_le_bytes).as_flattened());
         };
         match self.0.only_share() {
             Some((replica, share)) => note(replica, &share),
@@ -260,7 +260,7 @@ fn total<'s>(
     let bases = shares.clone().filter_map(|(replica, ScoreShare { base, .. })| {
         base.score.map(|score| (Tag::new(base.stamp, replica), base.rule, score))
     });
-    let mut bases: SmallVec<[_; 3]> = bases.collect();
+    let mut bases: SmallVec<_, 3> = bases.collect();
     bases.sort_unstable_by_key(|(tag, ..)| *tag);
     let base = bases.into_iter().fold(None, |before: Option<f64>, (_, rule, score)| {
         before.filter(|before| !rule.replaces(*before, score)).or(Some(score))

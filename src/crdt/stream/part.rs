@@ -16,7 +16,7 @@ use xxhash_rust::xxh3::xxh3_64;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StreamPart {
     /// The last write of each replica, latest first.
-    writes: SmallVec<[PartWrite; 1]>,
+    writes: SmallVec<PartWrite, 1>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,7 +27,7 @@ struct PartWrite {
 
 impl StreamPart {
     pub(crate) fn new(tag: Tag, body: Box<[u8]>) -> StreamPart {
-        StreamPart { writes: SmallVec::from_buf([PartWrite { tag, body }]) }
+        StreamPart { writes: SmallVec::from([PartWrite { tag, body }]) }
     }
 
     /// The tag of the visible write.
@@ -126,11 +126,13 @@ impl Mergeable for StreamPart {
 
     fn digest(&self, seed: u64) -> u64 {
         // Copying the few bytes of most parts is faster than hashing them piece by piece.
-        let mut bytes = SmallVec::<[u8; 256]>::from_slice(&seed.to_le_bytes());
+        let mut bytes = SmallVec::<u8, 256>::from(&seed.to_le_bytes());
         for PartWrite { tag, body } in &self.writes {
             let replica = u64::from(tag.replica.epoch) << 32 | u64::from(tag.replica.node);
-            bytes.extend_from_slice([tag.stamp.0, replica].map(u64::to_le_bytes).as_flattened());
-            bytes.extend_from_slice(body);
+            bytes.extend_from_slice_copy(
+                [tag.stamp.0, replica].map(u64::to_le_bytes).as_flattened(),
+            );
+            bytes.extend_from_slice_copy(body);
         }
         xxh3_64(&bytes)
     }

@@ -110,7 +110,7 @@ impl Stream {
         let prefix = PartName::prefix(PartKind::Progress, Some(name));
         let parts =
             self.parts(&prefix).filter_map(|(_, it)| GroupProgress::of_body(it.body()).ok());
-        let mut parts: SmallVec<[_; 4]> = parts.filter(|it| it.since == progress.since).collect();
+        let mut parts: SmallVec<_, 4> = parts.filter(|it| it.since == progress.since).collect();
         self.omit_folded(&mut parts);
         for of_node in parts {
             let is_included = progress.delivered.includes(&of_node.delivered);

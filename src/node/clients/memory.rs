@@ -50,7 +50,7 @@ impl Clients {
     /// Adds to the total what a client has grown by. Several threads may do so at once.
     fn update(&self, client: &ClientHandle) {
         let mut now = 0;
-        let replaced = client.measured_bytes.fetch_update(Relaxed, Relaxed, |before| {
+        let replaced = client.measured_bytes.try_update(Relaxed, Relaxed, |before| {
             now = bytes_of(client);
             (before != GONE).then_some(now)
         });

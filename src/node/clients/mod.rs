@@ -377,7 +377,7 @@ impl Clients {
     /// Registers a client; returns `None` if `max` clients are connected already.
     pub fn register(&self, new: NewClient, max: usize) -> Option<Arc<ClientHandle>> {
         let enter = |count: usize| (count < max).then_some(count + 1);
-        self.count.fetch_update(AcqRel, Acquire, enter).ok()?;
+        self.count.try_update(AcqRel, Acquire, enter).ok()?;
         let id = self.last_id.fetch_add(1, Relaxed) + 1;
         let client = Arc::new(ClientHandle::new(id, new));
         self.by_id.insert(id, client.clone());

@@ -33,7 +33,7 @@ impl Pause {
             Some(pack(until_ms.max(old_until), old_all || mode == PauseMode::All))
         };
         // The closure always returns a value, so the update cannot fail.
-        let _ = self.state.fetch_update(Ordering::AcqRel, Ordering::Acquire, update);
+        let _ = self.state.try_update(Ordering::AcqRel, Ordering::Acquire, update);
     }
 
     /// Ends the pause and wakes all commands that wait for it.

@@ -21,7 +21,7 @@ fn full(facts: &Facts, _: &Rises) -> Option<Problem> {
     let is_recent = |at_ms| facts.now_ms.since(UnixMs::new(at_ms)) <= RECENT_MS;
     let (memory, rules) = (facts.recording_memory, &facts.config.recording);
     let has_events = !rules.events.is_empty();
-    let events = Some(memory.events_allowance(limit_bytes)).filter(|_| has_events);
+    let events = has_events.then(|| memory.events_allowance(limit_bytes));
     let history = Some(memory.history_allowance(limit_bytes, has_events));
     let history = history.filter(|_| !rules.history.is_empty());
     let (severity, title) = match events.into_iter().chain(history).min()? {

@@ -2,11 +2,11 @@
 
 use bytes::Bytes;
 use headcount_resp::{Protocol, ReplyWriter};
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 /// A published message, encoded at most once per protocol.
 pub(crate) struct Encoded<'m> {
-    parts: SmallVec<[&'m [u8]; 4]>,
+    parts: SmallVec<&'m [u8], 4>,
     resp2: Option<Bytes>,
     resp3: Option<Bytes>,
 }
@@ -14,7 +14,7 @@ pub(crate) struct Encoded<'m> {
 impl<'m> Encoded<'m> {
     /// A message for subscribers of a channel; `kind` is `message` or `smessage`.
     pub(crate) fn message(kind: &'m str, channel: &'m [u8], payload: &'m [u8]) -> Encoded<'m> {
-        Encoded::new(smallvec![kind.as_bytes(), channel, payload])
+        Encoded::new(SmallVec::from([kind.as_bytes(), channel, payload]))
     }
 
     /// A message for subscribers of a pattern.
@@ -23,10 +23,10 @@ impl<'m> Encoded<'m> {
         channel: &'m [u8],
         payload: &'m [u8],
     ) -> Encoded<'m> {
-        Encoded::new(smallvec![&b"pmessage"[..], pattern, channel, payload])
+        Encoded::new(SmallVec::from([&b"pmessage"[..], pattern, channel, payload]))
     }
 
-    fn new(parts: SmallVec<[&'m [u8]; 4]>) -> Encoded<'m> {
+    fn new(parts: SmallVec<&'m [u8], 4>) -> Encoded<'m> {
         Encoded { parts, resp2: None, resp3: None }
     }
 

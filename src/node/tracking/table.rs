@@ -15,7 +15,7 @@ const PARTS: usize = 64;
 const PART_SHIFT: u32 = 44;
 
 /// Ids of clients. Some may have disconnected.
-pub(crate) type Readers = SmallVec<[u64; 2]>;
+pub(crate) type Readers = SmallVec<u64, 2>;
 
 /// Keys with the clients that have read them since the last invalidation.
 pub(crate) struct Table {
@@ -48,8 +48,7 @@ impl Table {
             Some(read) if read.readers.contains(&reader) => return,
             Some(read) => read.readers.push(reader),
             None => {
-                let read =
-                    Read { key: Name::from_slice(key), readers: Readers::from_slice(&[reader]) };
+                let read = Read { key: Name::from_slice(key), readers: Readers::from(&[reader]) };
                 part.insert_unique(hash, read, |read| hash_name(&read.key));
                 self.keys.fetch_add(1, Relaxed);
             }

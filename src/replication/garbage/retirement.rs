@@ -90,7 +90,7 @@ impl Garbage {
         let (current, view) = (self.current_writers(facts), facts.view.hash());
         let (retried, may) = (self.retried_besides(&current, facts), facts.versions().may());
         let inputs = (view, &current, &retried, may.history_digest());
-        if self.folding.is_due(xxh3_64(&postcard::to_stdvec(&inputs).unwrap_or_default()), now) {
+        if self.folding.is_due(xxh3_64(&postcard::to_vec(&inputs).unwrap_or_default()), now) {
             // A backup may have brought writers of another cluster, which may still be running.
             let is_retired = |it: &Replica| {
                 !current.contains(it)

@@ -25,7 +25,7 @@ impl SlotCopy {
 
     /// Records that this node has exchanged with all members under a view.
     pub(super) fn note_exchanged(&mut self, view: u64) {
-        self.view = Some(view).filter(|_| self.fetched_in != Some(view));
+        self.view = (self.fetched_in != Some(view)).then_some(view);
     }
 
     /// Records that other keys are kept or sent to other groups, as after a cancelled move.

@@ -66,7 +66,7 @@ pub(super) fn record_of(step: &CollectorStep, at_ms: UnixMs) -> Option<JournalRe
     };
     Some(JournalRecord {
         kind,
-        payload: [postcard::to_stdvec(&generations).ok()?, tombstones].concat(),
+        payload: [postcard::to_vec(&generations).ok()?, tombstones].concat(),
     })
 }
 

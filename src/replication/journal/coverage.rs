@@ -50,7 +50,7 @@ impl Journal {
 }
 
 pub(crate) fn suspended(at_ms: UnixMs) -> JournalRecord {
-    JournalRecord { kind: SUSPENDED, payload: postcard::to_stdvec(&at_ms).unwrap_or_default() }
+    JournalRecord { kind: SUSPENDED, payload: postcard::to_vec(&at_ms).unwrap_or_default() }
 }
 
 /// Removes the states of keys from records whose snapshot has failed, because they are useless

@@ -176,7 +176,7 @@ impl Journal {
     }
 
     pub(crate) fn old_names(&mut self, page: &NamesPage) {
-        self.push(OLD_NAMES, postcard::to_stdvec(page).unwrap_or_default());
+        self.push(OLD_NAMES, postcard::to_vec(page).unwrap_or_default());
     }
 
     /// The members that a stored fence would lack after a crash.
@@ -188,7 +188,7 @@ impl Journal {
     pub(crate) fn dropped_slots(&mut self, slots: &SlotSet) {
         if self.coverage.has_states() {
             let slots: Vec<u16> = slots.iter().collect();
-            self.push(DROPPED_SLOTS, postcard::to_stdvec(&slots).unwrap_or_default());
+            self.push(DROPPED_SLOTS, postcard::to_vec(&slots).unwrap_or_default());
         }
     }
 
@@ -201,7 +201,7 @@ impl Journal {
         self.logged_holds.clear();
         // The record has no slot map, so the next one must have it.
         self.replica_state = None;
-        self.push(FRESH_STATE, postcard::to_stdvec(&fresh).unwrap_or_default());
+        self.push(FRESH_STATE, postcard::to_vec(&fresh).unwrap_or_default());
         // The record is a complete state, so recovery can use all that follows it, until the next
         // snapshot has ended.
         self.coverage = Coverage::Whole;

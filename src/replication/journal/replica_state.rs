@@ -111,11 +111,11 @@ impl ReplicaState {
 
     /// Encodes this state as a self-contained journal record.
     pub fn record(&self) -> JournalRecord {
-        let mut payload = postcard::to_stdvec(self).unwrap_or_default();
+        let mut payload = postcard::to_vec(self).unwrap_or_default();
         if !self.slot_map.is_divided() {
             return self.finish(REPLICA_STATE, payload, true);
         }
-        payload.extend(postcard::to_stdvec(&UnusedNodes::None).unwrap_or_default());
+        payload.extend(postcard::to_vec(&UnusedNodes::None).unwrap_or_default());
         payload.extend(self.slot_map.to_bytes());
         self.finish(DIVIDED_STATE, payload, true)
     }
@@ -132,7 +132,7 @@ impl ReplicaState {
             None if self.slot_map.is_divided() => (STATE_IN_SAME_GROUPS, self),
             None => (REPLICA_STATE, self),
         };
-        let payload = postcard::to_stdvec(state).unwrap_or_default();
+        let payload = postcard::to_vec(state).unwrap_or_default();
         state.finish(kind, payload, self.provenance != before.provenance)
     }
 
@@ -163,9 +163,9 @@ impl ReplicaState {
         let first = (self.common_version.to_stored(), &self.unfetched, &self.departures);
         // Each 0 fills a field that only earlier releases have used.
         let rest = (first, restored_ms, 0u8, &self.voters, 0u8, &self.departures.displaced_minutes);
-        payload.extend(postcard::to_stdvec(&(rest, &self.fences)).unwrap_or_default());
+        payload.extend(postcard::to_vec(&(rest, &self.fences)).unwrap_or_default());
         if has_provenance {
-            payload.extend(postcard::to_stdvec(&self.provenance).unwrap_or_default());
+            payload.extend(postcard::to_vec(&self.provenance).unwrap_or_default());
         }
         JournalRecord { kind, payload }
     }

@@ -17,7 +17,7 @@ pub const SIZES: u8 = 8;
 pub fn sizes(keyspace: &Keyspace) -> JournalRecord {
     let databases = keyspace.databases_in_use().into_iter();
     let sizes: Vec<(u16, u64)> = databases.map(|db| (db, keyspace.loader().entries(db))).collect();
-    JournalRecord { kind: SIZES, payload: postcard::to_stdvec(&sizes).unwrap_or_default() }
+    JournalRecord { kind: SIZES, payload: postcard::to_vec(&sizes).unwrap_or_default() }
 }
 
 /// Reserves capacity for the keys that a record of kind [`SIZES`] announces. `keys_max` is the most
@@ -83,10 +83,7 @@ impl Saving {
         // read.
         let stable =
             ExpiredGenerations::of(&std::mem::take(&mut self.stable), UnixMs::NEVER).map(|it| {
-                JournalRecord {
-                    kind: STABLE,
-                    payload: postcard::to_stdvec(&it).unwrap_or_default(),
-                }
+                JournalRecord { kind: STABLE, payload: postcard::to_vec(&it).unwrap_or_default() }
             });
         StateBlock { count: deltas.count(), bytes: deltas.finish(&()), stable }
     }

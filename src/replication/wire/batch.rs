@@ -149,7 +149,7 @@ impl Deltas {
     /// Returns the payload of the frame: `head` and the states.
     pub fn finish(self, head: &impl Serialize) -> Vec<u8> {
         // Serialising plain structures into memory cannot fail.
-        let head = postcard::to_stdvec(head).unwrap_or_default();
+        let head = postcard::to_vec(head).unwrap_or_default();
         // Moving the states takes less time than allocating as much memory again.
         let mut payload = self.encoder.finish();
         payload.splice(0..0, head);

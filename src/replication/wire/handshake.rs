@@ -348,7 +348,7 @@ impl Proven {
 /// connection for a proxy without a node behind it.
 pub fn turn_away(refusal: &PeerRefusal) -> EncodedFrame {
     // Serialising plain structures into memory cannot fail.
-    EncodedFrame::new(kind::REFUSAL, postcard::to_stdvec(refusal).unwrap_or_default())
+    EncodedFrame::new(kind::REFUSAL, postcard::to_vec(refusal).unwrap_or_default())
 }
 
 /// Why an acceptor rejects a dialler, and the frame to send before it closes the connection.
@@ -398,7 +398,7 @@ fn read_opening(kind: u8, frame: &PeerFrame) -> Result<Nonce, HandshakeError> {
 
 /// Serialises a message. Writing these types to memory cannot fail, so the result is never empty.
 fn to_bytes(message: &impl Serialize) -> Vec<u8> {
-    postcard::to_stdvec(message).unwrap_or_default()
+    postcard::to_vec(message).unwrap_or_default()
 }
 
 fn from_bytes<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, HandshakeError> {

@@ -86,7 +86,7 @@ impl EmptyBatches {
     /// Encodes the message as a frame.
     pub fn to_frame(self) -> EncodedFrame {
         // Serialising plain structures into memory cannot fail.
-        EncodedFrame::new(KIND_EMPTY_BATCHES, postcard::to_stdvec(&self).unwrap_or_default())
+        EncodedFrame::new(KIND_EMPTY_BATCHES, postcard::to_vec(&self).unwrap_or_default())
     }
 
     /// Decodes the message; `None` if the payload is not one.
@@ -310,7 +310,7 @@ impl ControlMessage {
     /// Encodes the message as a frame.
     pub fn to_frame(&self) -> EncodedFrame {
         // Serialising plain structures into memory cannot fail.
-        EncodedFrame::new(KIND_CONTROL, postcard::to_stdvec(self).unwrap_or_default())
+        EncodedFrame::new(KIND_CONTROL, postcard::to_vec(self).unwrap_or_default())
     }
 
     /// Decodes a message; `None` if the payload is not one.

@@ -27,9 +27,10 @@ impl<'p> Fields<'p> {
 }
 
 /// Appends a field, or a tuple of fields.
-pub(super) fn append(packet: Vec<u8>, field: &impl Serialize) -> Vec<u8> {
+pub(super) fn append(mut packet: Vec<u8>, field: &impl Serialize) -> Vec<u8> {
     // Serialising plain structures into memory cannot fail.
-    postcard::to_extend(field, packet).unwrap_or_default()
+    let _ = postcard::to_extend(field, &mut packet);
+    packet
 }
 
 impl<'p, T: PlainBody + Serialize + Deserialize<'p>> PacketBody<'p> for T {

@@ -57,8 +57,8 @@ impl<'m> SingleServerMessage<'m> {
     /// Appends the encoded message to `out`, after its length.
     pub fn write(&self, out: &mut Vec<u8>) {
         // Serialising plain structures into memory cannot fail.
-        let message = postcard::to_stdvec(self).unwrap_or_default();
-        let _ = postcard::to_io(&message.len(), &mut *out);
+        let message = postcard::to_vec(self).unwrap_or_default();
+        let _ = postcard::to_extend(&message.len(), out);
         out.extend_from_slice(&message);
     }
 

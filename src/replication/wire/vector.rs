@@ -94,7 +94,7 @@ impl VersionVector {
         if count > 0 && count + self.old().len() >= HISTORY_MIN || active.iter().any(is_old) {
             let all = self.iter().map(|(batch_log, seq)| (*batch_log, *seq));
             let (recent, old): (Vec<_>, Vec<_>) = all.partition(|(it, _)| active.contains(it));
-            let digest = xxh3_128(&postcard::to_stdvec(&old).unwrap_or_default());
+            let digest = xxh3_128(&postcard::to_vec(&old).unwrap_or_default());
             self.history =
                 (!old.is_empty()).then(|| Arc::new(History { entries: old.into(), digest }));
             self.recent = recent.into_iter().collect();
@@ -234,7 +234,7 @@ mod tests {
                     map.insert(batch_log, seq);
                 }
             }
-            assert_eq!(postcard::to_stdvec(vector), postcard::to_stdvec(map));
+            assert_eq!(postcard::to_vec(vector), postcard::to_vec(map));
         }
     }
 }

@@ -283,7 +283,7 @@ impl Connection<'_> {
                 handle.writes = Writes::Unreported;
                 handle.was_primary = part.group == Owners::OWN_PRIMARY;
                 let is_own = matches!(part.group, Owners::OWN_GROUP | Owners::OWN_PRIMARY);
-                handle.wrote_for = Some(part.group).filter(|_| !is_own);
+                handle.wrote_for = (!is_own).then_some(part.group);
             }
         }
     }

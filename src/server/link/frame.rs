@@ -81,7 +81,7 @@ pub(crate) struct ChannelTracking {
 }
 
 /// The digests of the scripts that a round needs, one after the other. They follow its context.
-pub(crate) type Digests = SmallVec<[u8; 2 * size_of::<Digest>()]>;
+pub(crate) type Digests = SmallVec<u8, { 2 * size_of::<Digest>() }>;
 
 /// The name and permissions of a client's user, as they are sent to the target.
 #[derive(Debug, Serialize, Deserialize)]
@@ -134,7 +134,7 @@ pub(crate) fn append(
     out.extend_from_slice(&[0; HEADER_BYTES - 9]);
     let payload = out.len();
     // Writing these types to memory cannot fail.
-    let _ = postcard::to_io(head, &mut *out);
+    let _ = postcard::to_extend(head, out);
     out.extend_from_slice(tail);
     let length = (out.len() - payload) as u64;
     out[payload - 8..payload].copy_from_slice(&length.to_le_bytes());

@@ -14,7 +14,7 @@ use headcount_base::number::parse_u64;
 use headcount_config::{RecordingRules, Zone};
 use smallvec::SmallVec;
 
-pub(super) type FieldName = SmallVec<[u8; 32]>;
+pub(super) type FieldName = SmallVec<u8, 32>;
 
 /// The two series in a history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -105,8 +105,8 @@ pub(super) fn lone_minute_field(at_ms: u64) -> FieldName {
 }
 
 fn numbered(letter: u8, number: u64) -> FieldName {
-    let mut name = FieldName::from_slice(&[letter]);
-    name.extend_from_slice(itoa::Buffer::new().format(number).as_bytes());
+    let mut name = FieldName::from(&[letter]);
+    name.extend_from_slice_copy(itoa::Buffer::new().format(number).as_bytes());
     name
 }
 

@@ -331,7 +331,7 @@ impl Entry {
     }
 
     /// The values of a member in all generations that have it, the newest last.
-    pub(crate) fn values<V: StoredType>(&self, name: &[u8], now_ms: u64) -> SmallVec<[V; 1]> {
+    pub(crate) fn values<V: StoredType>(&self, name: &[u8], now_ms: u64) -> SmallVec<V, 1> {
         match self.key() {
             Some(key) => key.members::<V>(now_ms).filter_map(|all| all.get(name)).collect(),
             None => {

@@ -80,7 +80,7 @@ impl Keyspace {
             let usage = if will_mark { ShardUse::Write } else { ShardUse::Read };
             requests.iter().for_each(|(key, _)| load_shard(&shards[number(key)], usage));
         }
-        let mut guards: SmallVec<[(usize, RwLockReadGuard<'_, Shard>); DIRECT_MAX_KEYS]> =
+        let mut guards: SmallVec<(usize, RwLockReadGuard<'_, Shard>), DIRECT_MAX_KEYS> =
             SmallVec::new();
         for (key, _) in requests {
             let number = number(key);
@@ -95,7 +95,7 @@ impl Keyspace {
         }
         let mut guards = guards.iter();
         let mut held: Option<(usize, &Shard)> = None;
-        let mut probes: SmallVec<[Probe<'_>; DIRECT_MAX_KEYS]> = SmallVec::new();
+        let mut probes: SmallVec<Probe<'_>, DIRECT_MAX_KEYS> = SmallVec::new();
         for (key, _) in requests {
             let number = number(key);
             if held.is_none_or(|(last, _)| last != number) {

@@ -46,7 +46,7 @@ impl Keyspace {
         let position = shard.position_where(hash, is_it)?;
         let entry = shard.at_mut(position).filter(|it| !it.flags.has(DIRTY))?;
         (entry.is_lasting(now_ms) && entry.deadline_stamp() == Stamp::NEVER).then_some(())?;
-        let (id, name) = (entry.id(), SmallVec::<[u8; 64]>::from_slice(&entry.name));
+        let (id, name) = (entry.id(), SmallVec::<u8, 64>::from(&*entry.name));
         let State::Hash(fields) = entry.state.in_place()? else { return None };
         let is_gauge =
             level.is_some_and(|it| it.has_fallen || HashView::of(fields).contains(GAUGE));

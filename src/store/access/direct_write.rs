@@ -33,7 +33,7 @@ impl Keyspace {
         let Some((first, _)) = requests.first().filter(|(it, _)| self.is_in_use(it.db)) else {
             return 0;
         };
-        let mut hashes: SmallVec<[u64; super::DIRECT_MAX_KEYS]> =
+        let mut hashes: SmallVec<u64, { super::DIRECT_MAX_KEYS }> =
             requests.iter().map(|(key, _)| key.hash).collect();
         hashes.dedup();
         if hashes.len() > 1 {

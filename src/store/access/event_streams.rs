@@ -170,7 +170,7 @@ impl<'k> RecordedKeys<'k> {
                 || matches!(keys.stream(*key), Ok(Some(it)) if it.last_id().ms >= u64::MAX - 1)
         };
         let names = || written.iter().map(|(key, _)| *key).chain([key]);
-        let keys = self.open(&names().collect::<SmallVec<[_; 4]>>());
+        let keys = self.open(&names().collect::<SmallVec<_, 4>>());
         if !written.iter().any(|it| is_in_the_way(&keys, it)) {
             return keys;
         }

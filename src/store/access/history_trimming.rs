@@ -16,7 +16,7 @@ use headcount_base::decimal::Decimal;
 use headcount_base::is_planted;
 use headcount_base::number::parse_i64;
 use headcount_crdt::MemberDeadline::Keep;
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 /// Number of fields that are moved or removed under one lock.
 const TRIMMED_AT_ONCE: usize = 512;
@@ -56,7 +56,7 @@ impl RecordedKeys<'_> {
             Some(HistoryField::Bucket(_, it)) if !it.is_kept(&kept_from_ms) => Some(Trim::Remove),
             _ => (field == GAUGE && hash.len() == 1).then_some(Trim::Remove),
         };
-        let old = hash.iter().filter_map(|it| Some((trim_of(it)?, FieldName::from_slice(it))));
+        let old = hash.iter().filter_map(|it| Some((trim_of(it)?, FieldName::from(it))));
         let (fields, old) = (hash.len(), old.take(TRIMMED_AT_ONCE).collect::<Vec<_>>());
         let horizon_ms = self.keyspace.recording.trim_horizons.get(self.now_ms);
         let mut trimmed_ms = horizon_ms;
@@ -85,12 +85,12 @@ impl RecordedKeys<'_> {
     }
 
     /// The buckets to which readers add a field.
-    fn buckets_of(&self, field: &[u8]) -> SmallVec<[Bucket; 3]> {
+    fn buckets_of(&self, field: &[u8]) -> SmallVec<Bucket, 3> {
         match HistoryField::parse(field) {
             Some(HistoryField::LoneMinute(at_ms)) => {
                 Bucket::all_at(at_ms, &self.rules.history_zone).into()
             }
-            Some(HistoryField::Bucket(_, bucket)) => smallvec![bucket],
+            Some(HistoryField::Bucket(_, bucket)) => SmallVec::from([bucket]),
             None => SmallVec::new(),
         }
     }

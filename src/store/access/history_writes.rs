@@ -129,7 +129,7 @@ impl ScopeHistory<'_, '_> {
             false => format!(":{:x}.{:x}", me.node, me.epoch),
         };
         let mut fields = Bucket::all_at(at_ms, &rules.history_zone).map(|it| it.field());
-        fields.iter_mut().for_each(|field| field.extend_from_slice(writer.as_bytes()));
+        fields.iter_mut().for_each(|field| field.extend_from_slice_copy(writer.as_bytes()));
         self.edit_history(history, at_ms, &fields[0], |history| {
             for field in &fields {
                 let known = history.view().get(field).and_then(|known| Decimal::parse(&known));

@@ -100,7 +100,7 @@ impl Keys<'_> {
                 Some(_) => {}
             }
         }
-        Ok(Some(rising).filter(|_| !raised.is_empty()))
+        Ok((!raised.is_empty()).then_some(rising))
     }
 
     /// PFCOUNT of one key: the approximate number of elements, which is cached until a register is

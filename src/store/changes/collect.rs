@@ -19,7 +19,7 @@ pub struct ExpiredKey {
     pub db: u16,
     pub name: Name,
     /// The deadline tags of the generations, sorted.
-    expired: SmallVec<[Tag; 1]>,
+    expired: SmallVec<Tag, 1>,
 }
 
 impl ExpiredKey {
@@ -77,8 +77,8 @@ struct Collected {
 }
 
 /// Sorts tags, and removes duplicates.
-fn sorted(tags: impl IntoIterator<Item = Tag>) -> SmallVec<[Tag; 1]> {
-    let mut tags: SmallVec<[Tag; 1]> = tags.into_iter().collect();
+fn sorted(tags: impl IntoIterator<Item = Tag>) -> SmallVec<Tag, 1> {
+    let mut tags: SmallVec<Tag, 1> = tags.into_iter().collect();
     tags.sort();
     tags.dedup();
     tags
@@ -149,7 +149,7 @@ impl TombstoneCollector<'_> {
                     .into_iter()
                     .flat_map(|it| it.all_deadlines(self.keyspace.me()));
                 let is_listed = |tag| listings.binary_search(&listed.with_expired(tag)).is_ok();
-                let (young, old): (SmallVec<[_; 1]>, _) = (all.map(|(id, it)| (id, it.tag())))
+                let (young, old): (SmallVec<_, 1>, _) = (all.map(|(id, it)| (id, it.tag())))
                     .filter(|(_, tag)| is_listed(*tag))
                     .partition(|(id, _)| !old.is_some_and(|old| old.has_generation(key, *id)));
                 // Generations that share a deadline are marked and dropped together.

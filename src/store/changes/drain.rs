@@ -72,7 +72,7 @@ impl Keyspace {
         extent: DrainExtent,
         sink: &mut dyn FnMut(Drained<'_>),
     ) {
-        let active = SmallVec::from_slice(&self.active_writers.lock());
+        let active = SmallVec::from(self.active_writers.lock().as_slice());
         let (garbage, write_of_sums) = (Vec::new(), None);
         let mut drain = Drain { keyspace: self, active, target, sink, garbage, write_of_sums };
         match extent {
@@ -87,7 +87,7 @@ impl Keyspace {
 struct Drain<'a> {
     keyspace: &'a Keyspace,
     /// A copy of [`Keyspace::active_writers`].
-    active: SmallVec<[Replica; 8]>,
+    active: SmallVec<Replica, 8>,
     target: DrainTarget,
     sink: &'a mut dyn FnMut(Drained<'_>),
     /// Flushed shards, which are freed after all locks are released.

@@ -58,7 +58,7 @@ impl TombstoneCollector<'_> {
     }
 
     /// The name of a listed key, unless it is gone. There are several if their hashes are equal.
-    pub fn names_of(self, listed: ListedKey) -> SmallVec<[Name; 1]> {
+    pub fn names_of(self, listed: ListedKey) -> SmallVec<Name, 1> {
         let key = listed.named(&[]);
         let shard = self.keyspace.shard(self.keyspace.lock_of(key)).read();
         let names = shard.iter_hash(key.hash).map(|entry| &entry.name);
@@ -186,7 +186,7 @@ impl Entry {
     }
 
     /// The deadline tags of the expired generations that the next GC cycle has to list.
-    fn newly_expired(&self, me: Replica, now_ms: u64) -> SmallVec<[Tag; 1]> {
+    fn newly_expired(&self, me: Replica, now_ms: u64) -> SmallVec<Tag, 1> {
         let all = self.deadlines(me).map(|(_, it)| it).chain(self.unlisted_deadlines());
         all.filter(|it| it.is_past(now_ms)).map(|it| it.tag()).collect()
     }

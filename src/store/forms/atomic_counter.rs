@@ -60,7 +60,7 @@ impl AtomicCounter {
             return Err(AccessError::NeedsExclusive);
         }
         let sum = |value: i64| value.checked_add(by);
-        let before = self.value.fetch_update(Ordering::Relaxed, Ordering::Relaxed, sum);
+        let before = self.value.try_update(Ordering::Relaxed, Ordering::Relaxed, sum);
         let after = before.map_err(|_| AccessError::Overflow)? + by;
         if by < 0 {
             self.subtracted.fetch_add(step, Ordering::Release);

@@ -23,7 +23,7 @@ pub(crate) struct ChangedParts {
     /// The log gets a patch for each range, in this order. A snapshot that has some of these
     /// changes lacks exactly the ranges with later stamps. So no two ranges may have the same
     /// stamp.
-    parts: SmallVec<[(Range<usize>, Stamp); 1]>,
+    parts: SmallVec<(Range<usize>, Stamp), 1>,
 }
 
 impl ChangedParts {

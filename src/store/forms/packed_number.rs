@@ -44,11 +44,11 @@ impl PackedNumber {
     }
 
     fn new(string: &[u8], own: &LocalFloat, rest: &[u8]) -> Option<PackedNumber> {
-        let mut cell = SmallVec::<[u8; OWN_BYTES]>::new();
+        let mut cell = SmallVec::<u8, OWN_BYTES>::new();
         if own.opened != Stamp::NEVER {
-            cell.extend_from_slice(&own.opened.0.to_le_bytes());
-            cell.extend_from_slice(&own.seq.to_le_bytes());
-            cell.extend_from_slice(&own.sum.to_bytes());
+            cell.extend_from_slice_copy(&own.opened.0.to_le_bytes());
+            cell.extend_from_slice_copy(&own.seq.to_le_bytes());
+            cell.extend_from_slice_copy(&own.sum.to_bytes());
         }
         let mut bytes = Vec::with_capacity(string.len() + cell.len() + rest.len() + LENGTHS_BYTES);
         put_bytes(&mut bytes, string);

@@ -188,7 +188,7 @@ impl Keyspace {
         now_ms: u64,
     ) -> Option<Keys<'_>> {
         let mode = self.mode_for(mode);
-        let mut locks: SmallVec<[u32; 16]> = keys.iter().map(|key| self.lock_of(*key)).collect();
+        let mut locks: SmallVec<u32, 16> = keys.iter().map(|key| self.lock_of(*key)).collect();
         locks.sort_unstable();
         locks.dedup();
         let mut scope = match locks[..] {

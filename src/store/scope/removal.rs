@@ -16,7 +16,7 @@ pub(crate) struct LoggedRemovals {
     /// Whether the history policy allows removals without tombstones that the log records by name.
     pub(crate) is_allowed: bool,
     /// Members that were removed.
-    pub(crate) members: SmallVec<[Name; 1]>,
+    pub(crate) members: SmallVec<Name, 1>,
     /// Whether the log has to record the removal of the whole key, followed by its complete new
     /// state.
     pub(crate) is_rewritten: bool,

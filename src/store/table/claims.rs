@@ -62,7 +62,7 @@ pub enum ClaimKind {
 pub struct Claim {
     pub kind: ClaimKind,
     /// The beginning of the key's name.
-    pub key_head: SmallVec<[u8; HEAD_BYTES]>,
+    pub key_head: SmallVec<u8, HEAD_BYTES>,
     /// When the client got it, in Unix milliseconds.
     pub at_ms: u64,
     fingerprint: u64,
@@ -165,7 +165,7 @@ impl Claim {
         let numbers = numbers.map(u64::to_le_bytes);
         let parts = [numbers.as_flattened(), key.name].into_iter().chain(names.iter().copied());
         let fingerprint = parts.fold(0, |seed, part| xxh3_64_with_seed(part, seed));
-        let key_head = SmallVec::from_slice(&key.name[..key.name.len().min(HEAD_BYTES)]);
+        let key_head = SmallVec::from(&key.name[..key.name.len().min(HEAD_BYTES)]);
         Claim { kind, key_head, at_ms, fingerprint, is_sent: false, is_conflict: false }
     }
 

@@ -34,14 +34,14 @@ impl ExpirySweep {
     /// begins after this call finds that time there.
     pub(crate) fn lower(&self, at_ms: u64) {
         let lower = |bits: u64| (at_ms < bits & NO_EXPIRY).then_some(bits & RECOMPUTING | at_ms);
-        let _ = self.earliest.fetch_update(Ordering::SeqCst, Ordering::SeqCst, lower);
+        let _ = self.earliest.try_update(Ordering::SeqCst, Ordering::SeqCst, lower);
     }
 
     /// Begins to compute the earliest time again, and returns the previous one. Returns `None` if
     /// another sweep does that already.
     fn begin(&self) -> Option<u64> {
         let begin = |bits: u64| (bits & RECOMPUTING == 0).then_some(RECOMPUTING | NO_EXPIRY);
-        self.earliest.fetch_update(Ordering::SeqCst, Ordering::SeqCst, begin).ok()
+        self.earliest.try_update(Ordering::SeqCst, Ordering::SeqCst, begin).ok()
     }
 
     /// Ends what [`ExpirySweep::begin`] has begun, with the earliest time of all shards.

@@ -25,7 +25,7 @@ const READ_MAX: usize = 128;
 pub(crate) struct Fingerprints {
     /// The bits of each position. Every merge and drain reads them, so those of a small shard are
     /// in the shard itself.
-    bits: SmallVec<[Bits; 2]>,
+    bits: SmallVec<Bits, 2>,
     /// No position in the `bits` from this index on is stale.
     stale_end: usize,
     values: Vec<u64>,

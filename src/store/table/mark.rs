@@ -135,7 +135,7 @@ impl DirtyShards {
     }
 
     /// As [`DirtyShards::iter`], and clears their bits.
-    pub(crate) fn take(&self) -> SmallVec<[usize; 16]> {
+    pub(crate) fn take(&self) -> SmallVec<usize, 16> {
         let mut shards = SmallVec::new();
         for (at, word) in self.0.iter().enumerate() {
             // A drain before a reply finds few shards, and a swap takes much longer than a load.

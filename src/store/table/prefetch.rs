@@ -21,9 +21,9 @@ pub(super) const OF_EACH: usize = 4;
 /// loop does one step for all of them, so that their cache misses overlap.
 pub(crate) fn load_entries<'s>(
     keys: impl Iterator<Item = (&'s Shard, u64)> + Clone,
-) -> SmallVec<[&'s Entry; AT_ONCE]> {
+) -> SmallVec<&'s Entry, AT_ONCE> {
     keys.clone().for_each(|(shard, hash)| shard.load_bucket(hash));
-    let mut entries = SmallVec::<[&Entry; AT_ONCE]>::new();
+    let mut entries = SmallVec::<&Entry, AT_ONCE>::new();
     for entry in keys.filter_map(|(shard, hash)| shard.probe_to_merge(hash)) {
         prefetch(entry);
         entries.push(entry);
@@ -52,7 +52,7 @@ impl Keyspace {
         for hashes in hashes.chunks(AT_ONCE) {
             let usage = if will_write { ShardUse::Write } else { ShardUse::Merge };
             hashes.iter().for_each(|&hash| load_shard(shard(hash), usage));
-            let mut held: SmallVec<[(RwLockReadGuard<'_, Shard>, u64); AT_ONCE]> = SmallVec::new();
+            let mut held: SmallVec<(RwLockReadGuard<'_, Shard>, u64), AT_ONCE> = SmallVec::new();
             held.extend(hashes.iter().filter_map(|&hash| Some((shard(hash).peek()?, hash))));
             let entries = load_entries(held.iter().map(|(shard, hash)| (&**shard, *hash)));
             if will_write && self.history.tracks_changes() {
@@ -76,9 +76,9 @@ impl Keyspace {
         let all = self.shards_in_use(db);
         let shards = shards.iter().filter_map(|shard| all.get(*shard));
         shards.clone().for_each(|shard| load_shard(shard, ShardUse::Write));
-        let held: SmallVec<[_; AT_ONCE]> = shards.filter_map(|shard| shard.peek()).collect();
+        let held: SmallVec<_, AT_ONCE> = shards.filter_map(|shard| shard.peek()).collect();
         held.iter().for_each(|shard| shard.dirty().lock().prefetch());
-        let mut keys: SmallVec<[(&Shard, u64); AT_ONCE * OF_EACH]> = SmallVec::new();
+        let mut keys: SmallVec<(&Shard, u64), { AT_ONCE * OF_EACH }> = SmallVec::new();
         for shard in &held {
             let dirty = shard.dirty().lock();
             keys.extend(dirty.hashes().take(OF_EACH).map(|hash| (&**shard, hash)));

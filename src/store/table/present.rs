@@ -9,7 +9,7 @@ use smallvec::SmallVec;
 /// The visible members of a key whose type has events. It has a part for each generation, because
 /// joining those would take time for each member.
 #[derive(Default)]
-pub(crate) struct Present<'a>(SmallVec<[Part<'a>; 1]>);
+pub(crate) struct Present<'a>(SmallVec<Part<'a>, 1>);
 
 enum Part<'a> {
     Set(MembersView<'a, ()>),
@@ -45,7 +45,7 @@ impl<'a> Present<'a> {
         part: impl Fn(MembersView<'a, V>) -> Part<'a>,
     ) -> Present<'a> {
         if let Some(members) = V::of(&entry.state) {
-            return Present(SmallVec::from_buf([part(MembersView::of(members))]));
+            return Present(SmallVec::from([part(MembersView::of(members))]));
         }
         let parts = entry.key().into_iter().flat_map(|key| key.members(now_ms));
         Present(parts.map(|members| part(MembersView::One(members))).collect())
@@ -77,7 +77,7 @@ pub(crate) struct BeforeMerge<'a> {
     pub(crate) noted: NotedKey<'a>,
     kind: Option<Kind>,
     copies: usize,
-    named: SmallVec<[(&'a [u8], usize); 4]>,
+    named: SmallVec<(&'a [u8], usize), 4>,
 }
 
 impl<'a> NotedKey<'a> {

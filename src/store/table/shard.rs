@@ -164,7 +164,7 @@ impl Shard {
 
     /// The deadlines of a key's generations whose expiry is causally stable (known to all nodes).
     #[inline]
-    pub(crate) fn stable_deadlines_of(&self, hash: u64, me: Replica) -> SmallVec<[Tag; 1]> {
+    pub(crate) fn stable_deadlines_of(&self, hash: u64, me: Replica) -> SmallVec<Tag, 1> {
         if self.stable_deadlines.is_empty() {
             SmallVec::new()
         } else {
@@ -173,15 +173,14 @@ impl Shard {
     }
 
     /// The sorted stable deadlines that a key still has, and that have passed at `now_ms`.
-    fn find_stable(&self, hash: u64, me: Replica, now_ms: u64) -> SmallVec<[Tag; 1]> {
+    fn find_stable(&self, hash: u64, me: Replica, now_ms: u64) -> SmallVec<Tag, 1> {
         let entries = self.iter_hash(hash).filter(|entry| hash_name(&entry.name) == hash);
         let (expired, mut found) =
             (entries.flat_map(|it| it.expired_deadlines(me, now_ms)), BTreeSet::new());
         let stable =
             expired.filter(|tag| self.stable_deadlines.contains(hash, *tag) && found.insert(*tag));
         // The search usually ends before the generations that wait for absent members.
-        let mut stable: SmallVec<[Tag; 1]> =
-            stable.take(self.stable_deadlines.count(hash)).collect();
+        let mut stable: SmallVec<Tag, 1> = stable.take(self.stable_deadlines.count(hash)).collect();
         stable.sort_unstable();
         stable
     }

@@ -49,7 +49,7 @@ impl StableDeadlines {
 
     /// Removes the stable deadlines of a key that have none of these tags.
     pub(crate) fn retain(&mut self, key: u64, tags: &[Tag]) {
-        let mut kept: SmallVec<[u32; 4]> = tags.iter().copied().map(ListedKey::check_of).collect();
+        let mut kept: SmallVec<u32, 4> = tags.iter().copied().map(ListedKey::check_of).collect();
         kept.sort_unstable();
         self.0
             .extract_if(self.range(key), |it| kept.binary_search(&it.tag).is_err())

@@ -71,7 +71,7 @@ pub(crate) struct WatchTable(HashMap<u64, Watchers, foldhash::fast::FixedState>)
 /// The watchers of all keys with one hash.
 #[derive(Debug, Default)]
 struct Watchers {
-    watches: SmallVec<[Arc<Watch>; 1]>,
+    watches: SmallVec<Arc<Watch>, 1>,
     /// Blocked clients, in the order in which they came.
     waiters: BTreeMap<u64, Arc<Waiter>>,
 }

@@ -97,7 +97,7 @@ fn read_linearizable(
         let [Reply::Bulk(next), Reply::Array(pairs)] = page else {
             return Err(remote::unexpected(&reply).into());
         };
-        for pair in bulk_strings(std::mem::take(pairs)).chunks_exact(2) {
+        for pair in bulk_strings(std::mem::take(pairs)).as_chunks::<2>().0 {
             take(&pair[0], &pair[1])?;
         }
         if next == NO_CURSOR {

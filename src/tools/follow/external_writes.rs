@@ -123,9 +123,9 @@ impl<'m> ExternalWrites<'m> {
         let name = self.map.name(key.name);
         let (external_id, age_ms) = (self.external_id.as_bytes(), self.age_ms.as_bytes());
         let deadline = deadline_word(key.expires_at_ms);
-        let mut all = SmallVec::<[&[u8]; 16]>::new();
+        let mut all = SmallVec::<&[u8], 16>::new();
         all.extend([b"GUEST", &*name, external_id, age_ms, &deadline, change.as_bytes()]);
-        all.extend_from_slice(words);
+        all.extend_from_slice_copy(words);
         self.batch.push(WriteTag { db: self.map.database(key.db), label: change }, &all);
     }
 
@@ -138,7 +138,7 @@ impl<'m> ExternalWrites<'m> {
         words: &[&[u8]],
         expires: bool,
     ) {
-        let mut words = SmallVec::<[&[u8]; 4]>::from_slice(words);
+        let mut words = SmallVec::<&[u8], 4>::from(words);
         words.extend((!expires).then_some(&b"lasting"[..]));
         self.change(key, change, &words);
     }

@@ -95,8 +95,8 @@ fn parse_manifest(text: &[u8]) -> Result<Vec<String>, usize> {
         }
         let words = split_words(line).map_err(|_| number)?;
         let value = |key: &[u8]| {
-            let mut pairs = words.chunks_exact(2);
-            pairs.find(|pair| pair.first().is_some_and(|word| word == key))?.get(1)
+            let (pairs, _) = words.as_chunks();
+            pairs.iter().find_map(|[word, value]| (word == key).then_some(value))
         };
         let name = value(b"file").and_then(|name| String::from_utf8(name.clone()).ok());
         let name = name.filter(|name| !name.is_empty() && !name.contains('/')).ok_or(number)?;

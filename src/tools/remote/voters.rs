@@ -24,7 +24,8 @@ pub(crate) fn voters(runner: &mut dyn CommandRunner) -> Result<Vec<ListedVoter>,
 fn parse(voter: Reply) -> Option<ListedVoter> {
     let Reply::Array(parts) = voter else { return None };
     let parts = bulk_strings(parts);
-    let value = |name: &[u8]| Some(&parts.chunks_exact(2).find(|pair| pair[0] == name)?[1]);
+    let value =
+        |name: &[u8]| Some(&parts.as_chunks::<2>().0.iter().find(|pair| pair[0] == name)?[1]);
     Some(ListedVoter {
         address: String::from_utf8_lossy(value(b"address")?).into_owned(),
         is_changing: value(b"state")? != b"voter",

@@ -118,7 +118,7 @@ fn dropped_slots(name: &str, args: Args<'_>) -> Option<Vec<RangeInclusive<u64>>>
         "trimslots" if is(args, 1, "ranges") => {
             (3..args.len()).step_by(2).map(|at| Some(slot(at)?..=slot(at + 1)?)).collect()
         }
-        "cluster" if is(args, 1, "flushslot") => Some(vec![slot(2)?..=slot(2)?]),
+        "cluster" if is(args, 1, "flushslot") => slot(2).map(|only| vec![only..=only; 1]),
         _ => None,
     }
 }

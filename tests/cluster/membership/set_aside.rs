@@ -214,7 +214,7 @@ fn restore_only_copy(cluster: &Cluster, from: usize, to: usize) {
         try_run(cluster.server(from), &["dump", "--own-group"], Stdio::null(), file.into());
     let words = ["restore", path.to_str().expect("UTF-8"), "--lost"];
     for output in [dumped, try_run(cluster.server(to), &words, Stdio::null(), Stdio::piped())] {
-        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        assert!(output.status.success(), "{output:?}");
     }
 }
 

@@ -244,7 +244,7 @@ fn a_question_that_is_not_answered_does_not_hold_up_others_for_good() {
 fn ask_named(b: &mut Node, keys: Vec<(u16, Vec<u8>)>) -> (u32, usize) {
     while b.engine.next_frame(2).is_some() {}
     let ask = ControlMessage::Ask(SyncRequest { round: 0, what: SyncQuestion::Named { keys } });
-    let bytes = postcard::to_stdvec(&ask).expect("bytes");
+    let bytes = postcard::to_vec(&ask).expect("bytes");
     b.engine
         .receive(&b.keyspace, 1, &PeerFrame::new(KIND_CONTROL, bytes), at(5))
         .expect("a question");
@@ -266,7 +266,7 @@ fn states_go_out_behind_all_that_was_drained_before_they_were_read() {
     b.set(b"key", b"1");
     let ask =
         SyncRequest { round: 0, what: SyncQuestion::Named { keys: vec![(0, b"key".to_vec())] } };
-    let bytes = postcard::to_stdvec(&ControlMessage::Ask(ask)).expect("bytes");
+    let bytes = postcard::to_vec(&ControlMessage::Ask(ask)).expect("bytes");
     b.engine
         .receive(&b.keyspace, 1, &PeerFrame::new(KIND_CONTROL, bytes), at(5))
         .expect("a question");

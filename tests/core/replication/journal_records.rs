@@ -124,11 +124,11 @@ fn written() -> Vec<Record> {
         StatesHead { round: 1, of: AnswerKind::Tombstones { next: Some(4) }, may, states: 3 };
     records.push((STATES, deltas().finish(&head)));
     let memory = records.iter().find(|(kind, _)| *kind == MEMORY).expect("a memory").1.clone();
-    let states = postcard::to_stdvec(&(3u32, deltas().finish(&()))).expect("plain");
+    let states = postcard::to_vec(&(3u32, deltas().finish(&()))).expect("plain");
     let (memory, _): (ReplicaState, _) = postcard::take_from_bytes(&memory).expect("a state");
-    records.push((FRESH_STATE, [postcard::to_stdvec(&memory).expect("plain"), states].concat()));
+    records.push((FRESH_STATE, [postcard::to_vec(&memory).expect("plain"), states].concat()));
     // Earlier builds recorded removed keys like this, the first ones without a batch.
-    let evicted = postcard::to_stdvec(&[(0u16, &b"count"[..])].to_vec()).expect("plain");
+    let evicted = postcard::to_vec(&[(0u16, &b"count"[..])].to_vec()).expect("plain");
     let is_batch = |(kind, _): &&Record| *kind == BATCH | OWN;
     let batch = &records.iter().find(is_batch).expect("a small batch").1;
     let evicted_and_batch = [&evicted[..], batch].concat();
@@ -219,7 +219,7 @@ fn lives_in_a_database_that_is_not_there_are_refused() {
     let tag = (Stamp::at_ms(NOW_MS), Replica { node: 1, epoch: 1 });
     for (db, is_taken) in [(DATABASES - 1, true), (DATABASES, false)] {
         let generations = (NOW_MS, vec![(db, b"key".to_vec(), vec![tag])]);
-        let payload = postcard::to_stdvec(&generations).expect("plain");
+        let payload = postcard::to_vec(&generations).expect("plain");
         for kind in [STABLE, DROPPED] {
             let taken =
                 JournalReplay::default().apply(&empty(), kind, &payload, UnixMs::new(NOW_MS));

@@ -9,7 +9,7 @@ use headcount_replication::{ClientAddress, PeerRefusal, Service};
 fn a_peer_before_0_5_0_is_refused_by_name_until_it_restarts() {
     // This is the notice of 795faf89. The first release sends none.
     let notice = (Service::Since(1), ClientAddress::default(), 0u16, 7u8, [true; 3]);
-    let notice = [&[0xff; 5][..], &postcard::to_stdvec(&notice).expect("bytes")].concat();
+    let notice = [&[0xff; 5][..], &postcard::to_vec(&notice).expect("bytes")].concat();
     for notice in [Some(ControlMessage::Gossip(notice)), None] {
         let (mut old, mut new) = (Node::with(settings(1, 1), 0), Node::with(settings(2, 2), 0));
         dial(&mut old, &mut new, 1, 0).expect("the same handshake");

@@ -315,7 +315,7 @@ impl Node {
             at_ms: now_ms,
             outputs: Vec::new(),
         };
-        let store = Some(&mut process.store).filter(|_| !process.has_failed);
+        let store = (!process.has_failed).then_some(&mut process.store);
         process.has_failed |= run_effects(&mut process.router, store, &mut runtime).is_err();
         if let Some(engine) = process.router.engine().filter(|_| !process.has_failed) {
             // If the snapshot fails, the log simply continues.

@@ -162,8 +162,8 @@ impl World {
         if world.hardware().is_some_and(|it| it.second_ms > 1_000) {
             world.at(1_000, Event::Sleep);
         }
-        for node in 0..plan.setting.nodes {
-            match plan.setting.start_ms[node] {
+        for (node, &start_ms) in plan.setting.start_ms[..plan.setting.nodes].iter().enumerate() {
+            match start_ms {
                 0 => world.start(node),
                 at_ms => world.at(at_ms, Event::Start(node)),
             }

@@ -38,7 +38,7 @@ const UNORDERED_MAX: usize = 16;
 pub(crate) struct PackedHeader {
     /// The stamp to which the stamps in the records are relative.
     pub(crate) base: Stamp,
-    pub(crate) replicas: SmallVec<[Replica; 4]>,
+    pub(crate) replicas: SmallVec<Replica, 4>,
     /// The indexes in the order of their replicas, if a table has many.
     pub(crate) order: Option<Box<[u16]>>,
 }

@@ -26,13 +26,13 @@ pub(crate) fn names(body: &[u8]) -> Vec<u8> {
 }
 
 /// The values of a body, or `None` if its fields are not exactly `names`.
-pub(crate) fn values(mut names: &[u8], body: &[u8]) -> Option<SmallVec<[u8; 128]>> {
+pub(crate) fn values(mut names: &[u8], body: &[u8]) -> Option<SmallVec<u8, 128>> {
     let mut values = SmallVec::with_capacity(body.len().checked_sub(names.len())?);
     let mut rest = body;
     while !names.is_empty() {
         let (name, after) = split(names)?;
         let (value, left) = split(rest.strip_prefix(name)?)?;
-        values.extend_from_slice(value);
+        values.extend_from_slice_copy(value);
         (names, rest) = (after, left);
     }
     rest.is_empty().then_some(values)

@@ -264,7 +264,7 @@ mod tests {
             let mut columns = 0..shape.first_width();
             while columns.end <= shape.width {
                 let part = theirs.part(section, columns.clone());
-                bytes += postcard::to_stdvec(&part).expect("a part").len();
+                bytes += postcard::to_vec(&part).expect("a part").len();
                 let is_decided = mine.compare(&part);
                 assert_eq!(mine.compare(&part), is_decided, "a repetition changes nothing");
                 columns = if is_decided { break } else { columns.end..2 * columns.end };

@@ -339,7 +339,8 @@ fn every_prefix_is_unique_pinned_and_documented() {
     for (kind, prefix) in PREFIXES {
         assert_eq!(split_prefix(prefix).map(|(kind, _)| kind), Some(*kind), "the prefix is taken");
         let node_id = postcard::from_bytes::<u32>(prefix);
-        assert_eq!(node_id, Err(postcard::Error::DeserializeBadVarint), "{kind:?}");
+        let bad_varint = postcard::DeserializerError::Decode(postcard::DecodeError::BadVarint);
+        assert_eq!(node_id, Err(bad_varint), "{kind:?}");
         assert!(pinned().iter().any(|(_, hex)| bytes(hex).starts_with(prefix)), "pin {kind:?}");
         let row = format!("| `{kind:?}` | `{}` |", prefix.map(|it| format!("{it:02x}")).concat());
         assert!(page.contains(&row), "docs/design/messages.md lacks {row}");

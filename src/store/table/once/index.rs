@@ -56,7 +56,7 @@ impl TokenIndex {
     }
 
     /// The pages that may have a token. They rarely lack it.
-    pub(crate) fn pages_of(&self, digest: Digest) -> SmallVec<[PageId; 2]> {
+    pub(crate) fn pages_of(&self, digest: Digest) -> SmallVec<PageId, 2> {
         let (table, tag) = locate(digest);
         let numbers = self.tables.get(table).into_iter().flat_map(|table| table.get(tag));
         let mut found = SmallVec::new();

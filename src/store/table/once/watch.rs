@@ -48,7 +48,7 @@ pub struct TokenState {
 impl TokenState {
     /// The pages that may have a token.
     #[inline]
-    pub(crate) fn pages_of(&self, digest: Digest) -> SmallVec<[PageId; 2]> {
+    pub(crate) fn pages_of(&self, digest: Digest) -> SmallVec<PageId, 2> {
         self.index.lock().pages_of(digest)
     }
 

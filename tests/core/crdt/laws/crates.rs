@@ -1,6 +1,6 @@
 //! Compares counters, registers and sets with those of the `crdts` crate.
 
-use crate::crdt::laws::cluster::{Cluster, NODES, Step, Subject, schedules};
+use crate::crdt::laws::cluster::{Cluster, Step, Subject, schedules};
 use crdts::{CmRDT, CvRDT, LWWReg, Orswot, PNCounter};
 use headcount_base::Stamp;
 use headcount_crdt::{
@@ -137,9 +137,8 @@ fn compare<S: Subject, V: PartialEq + std::fmt::Debug>(
     let mut cluster = Cluster::<S>::new();
     for step in steps {
         cluster.step(step);
-        for node in 0..NODES {
-            let state = &cluster.nodes[node].state;
-            prop_assert_eq!(ours(state), theirs(state));
+        for node in &cluster.nodes {
+            prop_assert_eq!(ours(&node.state), theirs(&node.state));
         }
     }
     cluster.converge();

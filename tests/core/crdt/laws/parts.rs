@@ -293,5 +293,5 @@ fn nothing_is_tracked_where_tombstones_are_dropped() {
     set.remove(b"y", Tombstones::KEEP);
     insert(&mut set, 0, 2, b"z");
     assert_eq!(set.digest(), set.digest_from_scratch());
-    assert_eq!(members(&set.take_delta(replica(0))), BTreeSet::from([b'x', b'z']));
+    assert_eq!(members(&set.take_delta(replica(0))), BTreeSet::from(*b"xz"));
 }

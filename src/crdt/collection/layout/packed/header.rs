@@ -314,7 +314,7 @@ impl<V: Value> Packed<V> {
     /// Gives the stamps this length, or the next one that holds them all.
     pub(in crate::collection) fn resize_stamps(&mut self, stamp_bytes: usize) {
         let (drained, end) = (self.stamp_at(Self::STAMPS), self.expiry_at());
-        let replicas: SmallVec<[([u8; 2], Stamp); 2]> = (0..self.replica_count())
+        let replicas: SmallVec<([u8; 2], Stamp), 2> = (0..self.replica_count())
             .map(|index| {
                 let at = self.replica_at(index);
                 ([self.byte_at(at), self.byte_at(at + 1)], self.stamp_at(at + 2))

@@ -143,8 +143,7 @@ impl<V: Value> MemberTable<V> {
     pub(crate) fn load_members<'n>(&self, names: impl Iterator<Item = &'n [u8]>) {
         if self.blocks.len() >= LOADED_MIN {
             let blocks = names.filter_map(|it| self.blocks.get(self.block_of(hash_name(it))));
-            let blocks: SmallVec<[_; LOADED_AT_ONCE]> =
-                blocks.inspect(|it| prefetch(*it)).collect();
+            let blocks: SmallVec<_, LOADED_AT_ONCE> = blocks.inspect(|it| prefetch(*it)).collect();
             blocks.into_iter().for_each(MemberBlock::load);
         }
     }

@@ -21,7 +21,7 @@ pub(in crate::collection) struct StripedTable {
 /// Every [`STRIPES_MAX`]th chunk of a table's blocks.
 #[derive(Debug, Default)]
 pub(in crate::collection) struct TableStripe<V> {
-    chunks: SmallVec<[Vec<MemberBlock<V>>; 1]>,
+    chunks: SmallVec<Vec<MemberBlock<V>>, 1>,
     /// The latest stamp that the stripe has got.
     latest: Stamp,
 }
