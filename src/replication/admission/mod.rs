@@ -37,8 +37,8 @@ pub(crate) struct Admission {
     pub(crate) loaded: VersionVector,
     /// The groups of which this boot has met a node.
     met_groups: BTreeSet<String>,
-    /// The judges of this node's group that do not have its keys.
-    judges_without_keys: BTreeSet<NodeId>,
+    /// The judges of this node's group that do not have its keys, and have not admitted it since.
+    pub(crate) judges_without_keys: BTreeSet<NodeId>,
     /// The last removed node that this one has refused, and when. It may give up its data for that.
     refused: Option<(NodeId, MonoMs)>,
 }
@@ -171,6 +171,7 @@ impl Admission {
 
     pub(crate) fn end_standoff(&mut self) {
         self.standoff = None;
+        self.judges_without_keys.clear();
     }
 
     /// Why this node stays out of the cluster, if it does.

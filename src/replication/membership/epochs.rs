@@ -83,7 +83,10 @@ impl Membership {
             // epoch: restoring the backup would then hide its new counts.
             self.identity.set_open(true);
         }
-        let met = self.view.members().map(|entry| (entry.node, entry.incarnation)).collect();
+        // A new node may admit this one before it hears of its removal. If the backup named that
+        // node, the node would take itself for a survivor of the data, and refuse the backup.
+        let mut met = self.view.incarnations();
+        met.retain(|(node, _)| !self.admission.judges_without_keys.contains(node));
         PayloadOrigin { may: vector::beyond(may, &holds), holds, met }
     }
 

@@ -72,6 +72,7 @@ impl Membership {
         logs: &BatchLogs,
     ) -> Effects {
         let mut effects = Effects::default();
+        self.admission.judges_without_keys.remove(&greeting.node);
         let group = &self.identity.settings().group;
         let is_of_group = |it: &&Lineage| it.members_of(group).contains(&greeting.node);
         if let Some(lineage) = greeting.lineage.as_ref().filter(is_of_group) {

@@ -1,9 +1,10 @@
 //! Membership alone, with peers that a test sets by hand.
 
 use super::*;
+use crate::admission::OwnData;
 use crate::effects::Effect;
 use crate::facts::Fixture;
-use crate::wire::{MemberState, Objection, PeerRefusal};
+use crate::wire::{Lineage, MemberState, Objection, PeerRefusal, Verdict};
 use rand::SeedableRng;
 
 /// Returns node 1 with the absent member 2.
@@ -55,4 +56,27 @@ fn a_reset_waits_for_the_farewell_and_ends_without_members() {
     part.start_from_scratch(&around.keyspace, &mut SmallRng::seed_from_u64(2), Fixture::at(300));
     assert_ne!(part.settings().node, NodeId::new(1));
     assert_eq!((part.view.count_known(), part.is_departing()), (1, false));
+}
+
+/// Node 2 is new. It has admitted this node before it has heard of the removal, and now refuses it.
+#[test]
+fn a_backup_names_no_member_that_has_refused_this_node_and_lacks_its_keys() {
+    let (mut part, around) = with_a_member();
+    let named = |part: &mut Membership| -> Vec<u32> {
+        let origin = part.origin_of_backup(Default::default(), &Default::default(), &around.logs);
+        origin.met.iter().map(|(node, _)| node.get()).collect()
+    };
+    assert_eq!(named(&mut part), [1, 2]);
+
+    let judge = NodeId::new(2);
+    let groups = [(part.settings().group.clone(), vec![judge])].into();
+    let lineage = Lineage { groups, ..Lineage::default() };
+    let objection = Some(Objection::Removed);
+    let verdict = Verdict { judge, objection, lineage, ..Verdict::default() };
+    part.admission.decide(around.facts().reports(), OwnData::Keys, &verdict, Fixture::at(1));
+    assert_eq!(named(&mut part), [1]);
+
+    let admitted = Fixture::identity_of(2).greeting(Default::default(), vec![], verdict.lineage);
+    assert!(part.learn_lineage(&admitted, &around.peers, &around.logs).0.is_empty());
+    assert_eq!(named(&mut part), [1, 2], "a peer may fetch the keys");
 }

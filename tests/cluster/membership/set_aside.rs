@@ -257,6 +257,10 @@ fn a_removed_group_keeps_the_only_copy_of_its_keys() {
     eventually("the group answers", || {
         try_ask::<i64>(&mut cluster.connect(0), "INCRBY moved 0").is_ok()
     });
+    let refusal = format!("{}: it refuses this node", cluster.network.address(3));
+    eventually("the new node refuses the removed one", || {
+        cluster.server(1).log().contains(&refusal)
+    });
     restore_only_copy(&cluster, 1, 0);
     [1, 2].into_iter().for_each(|node| cluster.kill(node));
     await_on_all(&cluster, "MGET moved", &[Some(5)]);
