@@ -29,6 +29,8 @@ pub(crate) struct Admission {
     verdicts: BTreeMap<NodeId, Verdict>,
     /// Why this node stays out, and when a verdict has last said so.
     standoff: Option<(Standoff, MonoMs)>,
+    /// The incarnation of this node that a verdict has last called removed.
+    removed: Option<u64>,
     /// When this boot has given up keys.
     pub(crate) gave_up_ms: Option<UnixMs>,
     /// Whether this boot was admitted although it lacked what another group has collected.
@@ -49,6 +51,7 @@ impl Admission {
             provenance,
             verdicts: BTreeMap::new(),
             standoff: None,
+            removed: None,
             gave_up_ms: None,
             lacks_in_other_groups: false,
             loaded: VersionVector::new(),
@@ -137,6 +140,9 @@ impl Admission {
 
     /// Keeps a verdict on this node for the next tick.
     pub(crate) fn note_verdict(&mut self, verdict: Verdict) {
+        if verdict.objection == Some(Objection::Removed) {
+            self.removed = Some(verdict.incarnation);
+        }
         self.verdicts.insert(verdict.judge, verdict);
     }
 
@@ -167,6 +173,13 @@ impl Admission {
             }
             self.standoff = Some((standoff, now.mono_ms));
         }
+    }
+
+    /// Whether this node, in its present `incarnation`, stays out because it was removed. A side
+    /// that has removed the other side, too, may go on as a cluster of its own, and does not count.
+    pub(crate) fn is_shut_out(&self, incarnation: u64, now: Now) -> bool {
+        self.removed == Some(incarnation)
+            && self.standoff(now).is_some_and(|it| !matches!(it, Standoff::Apart(_)))
     }
 
     pub(crate) fn end_standoff(&mut self) {

@@ -185,7 +185,8 @@ impl ReplicationEngine {
         if self.garbage.keeps_out(peer, facts!(self)) {
             return Err(PeerRefusal::OnProbation);
         }
-        self.membership.judge(peer, &self.peers, &self.logs)
+        self.membership.judge(peer, &self.peers, &self.logs)?;
+        self.membership.check_newcomer(peer, now)
     }
 
     /// Records a peer's current identity and addresses.

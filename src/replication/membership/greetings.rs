@@ -35,6 +35,16 @@ impl Membership {
         self.admission.judge(self.reports(peers, logs), peer)
     }
 
+    /// Refuses a new node while this one knows that it was removed. The new node may not have heard
+    /// of the removal yet, and would merge this node's data.
+    pub(crate) fn check_newcomer(&self, peer: &Greeting, now: Now) -> Result<(), PeerRefusal> {
+        let is_shut_out = self.admission.is_shut_out(self.settings().incarnation, now);
+        match is_shut_out && self.view.get(peer.node).is_none() {
+            true => Err(PeerRefusal::StaysOut(self.view.me())),
+            false => Ok(()),
+        }
+    }
+
     /// Records this node's verdict on a node that it has dialled.
     pub(crate) fn note_judged_acceptor(&mut self, peer: Greeting, verdict: &Verdict) {
         if verdict.judge_lacks {

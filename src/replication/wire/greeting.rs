@@ -133,4 +133,6 @@ pub enum PeerRefusal {
          CONFIG SET primary-quorum yes on all nodes, add it to their configuration, and go on with the upgrade"
     )]
     NeedsQuorum(NodeId),
+    #[error("node {0:08x} was removed from its cluster, and connects with no new node")]
+    StaysOut(NodeId),
 }

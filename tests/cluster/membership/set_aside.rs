@@ -10,7 +10,7 @@ use crate::groups;
 use crate::membership::old_copies::{copy_of, logging_in};
 use crate::nodes::Cluster;
 use crate::proxy::Way;
-use crate::support::{Server, eventually, program};
+use crate::support::{Server, eventually, program, show};
 use crate::tools::backups::try_run;
 use crate::tools::overview::{await_overview, await_problem};
 
@@ -237,9 +237,9 @@ fn a_removed_node_does_not_wait_for_a_new_one_that_lacks_its_keys() {
     assert_eq!(ask::<i64>(&mut cluster.connect(3), "GET views"), 5);
 }
 
-#[test]
-fn a_removed_group_keeps_the_only_copy_of_its_keys() {
-    let mut cluster = groups::start(&["main", "b", "b"]);
+/// Returns a cluster whose node 0 has removed the nodes 1 and 2, which have the only copy of a key.
+fn with_a_removed_group() -> Cluster {
+    let cluster = groups::start(&["main", "b", "b"]);
     tell(&mut cluster.connect(0), &["INCRBY moved 5"]);
     groups::give(&cluster, (0, 16_383), 1);
     eventually("the old group has dropped its keys", || groups::keys(&cluster, 0) == 0);
@@ -250,16 +250,30 @@ fn a_removed_group_keeps_the_only_copy_of_its_keys() {
         await_problem(&cluster, node, "forgotten", "only copy");
         assert_eq!(ask::<i64>(&mut cluster.connect(node), "GET moved"), 5);
     }
+    cluster
+}
+
+#[test]
+fn a_node_that_knows_of_its_removal_gives_its_keys_to_no_new_node() {
+    let mut cluster = with_a_removed_group();
+    let removed = cluster.network.address(1).to_string();
+    cluster.run_with(3, &["--cluster-group", "b", "--cluster-peer", &removed]);
+    eventually("the new node says why it cannot join", || {
+        let reply = show(&cluster.server(3).connect_early().call(&["GET", "moved"]));
+        assert!(reply.contains("LOADING"), "{reply}");
+        reply.contains("was removed from its cluster")
+    });
+}
+
+#[test]
+fn a_removed_group_keeps_the_only_copy_of_its_keys() {
+    let mut cluster = with_a_removed_group();
     cluster.run_with(
         3,
         &["--cluster-group", "b", "--cluster-peer", &cluster.network.address(0).to_string()],
     );
     eventually("the group answers", || {
         try_ask::<i64>(&mut cluster.connect(0), "INCRBY moved 0").is_ok()
-    });
-    let refusal = format!("{}: it refuses this node", cluster.network.address(3));
-    eventually("the new node refuses the removed one", || {
-        cluster.server(1).log().contains(&refusal)
     });
     restore_only_copy(&cluster, 1, 0);
     [1, 2].into_iter().for_each(|node| cluster.kill(node));
