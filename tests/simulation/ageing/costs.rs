@@ -87,11 +87,36 @@ impl Workload {
     }
 }
 
-/// Applies the faults in turns, after each of which the node writes to all keys.
-fn check_after(turns: usize, faults: &[&[Fault]], pause_ms: u64, percent: u64) {
+/// The results of [`Workload::measure`] for all workloads, and the memory of the nodes after it.
+struct Costs {
+    workloads: Vec<[u64; 3]>,
+    allocated: u64,
+}
+
+impl Costs {
+    fn measure(cluster: &mut SimulatedCluster) -> Costs {
+        let workloads = Workload::all().map(|it| it.measure(cluster)).collect();
+        Costs { workloads, allocated: cluster.usage().expect("the nodes run").allocated_bytes }
+    }
+
+    fn assert_at_most(&self, percent: u64, of: &Costs) {
+        let mut complaints = Vec::new();
+        for (workload, (own, of)) in Workload::all().zip(self.workloads.iter().zip(&of.workloads)) {
+            println!("{workload:?}: {own:?}, against {of:?}");
+            let is_dear = own.iter().zip(of).any(|(own, of)| 100 * own > percent * of);
+            complaints.extend(is_dear.then_some(workload));
+        }
+        println!("allocated: {}, against {}", self.allocated, of.allocated);
+        assert!(complaints.is_empty(), "{complaints:?}");
+        assert!(self.allocated <= of.allocated * percent / 100);
+    }
+}
+
+/// Applies the faults in turns, after each of which the node writes to all keys. Returns the costs
+/// before and after that.
+fn age(turns: usize, faults: &[&[Fault]], pause_ms: u64) -> (Costs, Costs) {
     let cluster = &mut start(Conditions::default());
-    let fresh: Vec<_> = Workload::all().map(|it| it.measure(cluster)).collect();
-    let allocated = cluster.usage().expect("the nodes run").allocated_bytes;
+    let fresh = Costs::measure(cluster);
     for (turn, faults) in faults.iter().cycle().take(turns).enumerate() {
         cluster.sync(turn % NODES);
         faults.iter().for_each(|it| cluster.apply(*it, turn % NODES).expect("the nodes run"));
@@ -100,34 +125,31 @@ fn check_after(turns: usize, faults: &[&[Fault]], pause_ms: u64, percent: u64) {
         wait(cluster, pause_ms);
     }
     wait(cluster, 60_000);
-    let mut complaints = Vec::new();
-    for (workload, fresh) in Workload::all().zip(fresh) {
-        let aged = workload.measure(cluster);
-        println!("{workload:?}: {fresh:?}, then {aged:?}");
-        let is_dear = fresh.iter().zip(aged).any(|(fresh, aged)| 100 * aged > percent * fresh);
-        complaints.extend(is_dear.then_some(workload));
-    }
-    let aged = cluster.usage().expect("the nodes run").allocated_bytes;
-    println!("allocated: {allocated}, then {aged}");
-    assert!(complaints.is_empty(), "{complaints:?}");
-    assert!(aged <= allocated * percent / 100);
+    let aged = Costs::measure(cluster);
     for (shape, node) in SHAPES.into_iter().zip((0..NODES).cycle()) {
         assert_eq!(Count(shape, 0).run(cluster, node, Verb::Read), Some(Some(600 + turns as i64)));
     }
+    (fresh, aged)
 }
 
 #[test]
 fn a_thousand_crashes_and_replacements_at_most_double_the_costs() {
-    check_after(1_000, CRASHES, 2_000, 200);
+    let (fresh, aged) = age(1_000, CRASHES, 2_000);
+    aged.assert_at_most(200, &fresh);
 }
 
 /// The writers add up before they are folded, and the keys have to give that memory back.
 #[test]
 fn faults_in_quick_succession_at_most_double_the_costs() {
-    check_after(100, CRASHES, 200, 200);
+    let (fresh, aged) = age(100, CRASHES, 200);
+    aged.assert_at_most(200, &fresh);
 }
 
+/// A second measurement sends up to a quarter more than the first even without any fault. So the
+/// comparison is with a cluster of the same age that has never restarted.
 #[test]
 fn clean_restarts_cost_nothing() {
-    check_after(30, &[&[Fault::Restart]], 2_000, 120);
+    let (_, restarted) = age(30, &[&[Fault::Restart]], 2_000);
+    let (_, undisturbed) = age(30, &[&[]], 2_000);
+    restarted.assert_at_most(105, &undisturbed);
 }
