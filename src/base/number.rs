@@ -21,16 +21,16 @@ pub fn parse_u64(text: &[u8]) -> Option<u64> {
         [] => None,
         [b'0', rest @ ..] => rest.is_empty().then_some(0),
         _ if text.len() > MAX_DIGITS => None,
-        _ => text.iter().try_fold(0, |value, byte| push_digit(value, *byte)),
+        // Only the last digit can overflow.
+        [first @ .., last] => {
+            let tens = first.iter().try_fold(0, |value, byte| Some(value * 10 + digit(*byte)?))?;
+            tens.checked_mul(10)?.checked_add(digit(*last)?)
+        }
     }
 }
 
-fn push_digit(value: u64, byte: u8) -> Option<u64> {
-    let digit = byte.wrapping_sub(b'0');
-    if digit > 9 {
-        return None;
-    }
-    value.checked_mul(10)?.checked_add(u64::from(digit))
+fn digit(byte: u8) -> Option<u64> {
+    byte.is_ascii_digit().then(|| u64::from(byte - b'0'))
 }
 
 #[cfg(test)]

@@ -153,7 +153,7 @@ impl<'a> RecordBody<'a> {
         (self.first() & HAS_MORE_DOTS == 0).then(|| self.dots(base).next())?
     }
 
-    #[inline]
+    #[inline(always)]
     pub(in crate::collection) fn value(self) -> PackedValue<'a> {
         self.value_in(&self.0[self.dots_len()..])
     }
@@ -234,7 +234,7 @@ impl<'a> RecordBody<'a> {
     }
 
     /// The number of bytes that the dots take.
-    #[inline]
+    #[inline(always)]
     fn dots_len(self) -> usize {
         let (Ok(end) | Err(end)) = self.find_dot(0);
         end
