@@ -72,6 +72,25 @@ fn every_command_has_a_transcript() {
     assert!(silent.is_empty(), "no transcript says {silent:?}");
 }
 
+/// Files share a server, and FLUSHALL leaves its linearizable keys in place.
+#[test]
+fn no_two_transcripts_use_the_same_linearizable_key() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/transcripts");
+    let mut used = BTreeSet::new();
+    for path in transcripts(&root) {
+        let blocks = file::parse(&fs::read_to_string(&path).expect("a transcript"));
+        let steps = blocks.iter().flat_map(|block| &block.steps);
+        let words = steps.flat_map(|step| step.command.split(' '));
+        for key in words.filter(|word| word.starts_with("exact:")).collect::<BTreeSet<_>>() {
+            assert!(
+                used.insert(key.to_owned()),
+                "{} needs a key of its own: {key}",
+                path.display()
+            );
+        }
+    }
+}
+
 fn replay_all(start: impl Fn() -> Server + Sync, without: &[&str], update: bool) {
     let wanted = std::env::var("TRANSCRIPT").unwrap_or_default();
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/transcripts");
