@@ -135,6 +135,7 @@ known_errors! {
     GroupDown = ["CLUSTERDOWN no node of group"],
     /// EXECABORT quotes this error.
     LeaveWaits = ["TRYAGAIN this node is leaving"] ", and waits for ",
+    LeaveWaitsForVote = ["TRYAGAIN this node can leave after CLUSTER VOTER REMOVE"],
     CrossSlot = "CROSSSLOT " ["Keys in request don't hash"] " to the same slot",
     /// FUNCTION LOAD puts the name of the library before this text.
     AlreadyExists = " " ["already exists"],

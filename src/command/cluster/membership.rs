@@ -124,7 +124,13 @@ fn is_needed_for_linearizable_keys(call: &Call<'_, '_>, status: &Status, node: N
         || status.peers.iter().any(|it| it.node != node && it.address == peer.address);
     let stats = consensus.stats();
     let is_it = |voter: &Voter| *voter.address == *peer.address.as_bytes();
-    let reachable = stats.members.iter().filter(|it| it.is_reachable && !is_it(it)).count();
+    // The consensus thread takes a second to miss a voter whose process has ended.
+    let connected = status.peers.iter().filter(|it| it.is_reached()).map(|it| &it.address);
+    let connected: Vec<&String> = connected.chain([&status.address]).collect();
+    let is_up = |voter: &Voter| {
+        voter.is_reachable && connected.iter().any(|it| *voter.address == *it.as_bytes())
+    };
+    let reachable = stats.members.iter().filter(|it| is_up(it) && !is_it(it)).count();
     !is_replaced
         && stats.members.iter().any(is_it)
         && reachable < stats.read_quorum.max(stats.write_quorum)

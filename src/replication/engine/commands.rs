@@ -20,20 +20,22 @@ impl ReplicationEngine {
         was_member
     }
 
-    /// Begins or continues CLUSTER LEAVE. Returns what this node has yet to hand over, if anything.
+    /// Begins or continues CLUSTER LEAVE, which then lasts `for_ms`. Returns what this node has yet
+    /// to hand over, if anything.
     ///
     /// # Errors
     /// The node's group would lose its keys or its majority. Nothing has changed.
     pub fn prepare_to_leave(
         &mut self,
         keyspace: &Keyspace,
+        for_ms: u64,
         now: Now,
     ) -> Result<Option<LeaveWait>, LeaveRefusal> {
         let successors = self.leadership.successors(facts!(self))?;
         if !self.leadership.is_leaving() {
             self.drain(keyspace, now);
-            self.leadership.begin_leaving(facts!(self), now);
         }
+        self.leadership.leave_within(for_ms, facts!(self), now);
         self.peers.request_syncs(self.logs.last_batch());
         Ok(self.leadership.leave_wait(
             keyspace,

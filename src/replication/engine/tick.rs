@@ -49,7 +49,7 @@ impl ReplicationEngine {
     /// must not count as silent.
     fn begin_tick(&mut self, keyspace: &Keyspace, extent: DrainExtent, now: Now) {
         let settings = self.membership.settings();
-        self.leadership.begin_tick(self.ticks.long_stall(settings.lease_ms(), now));
+        self.leadership.begin_tick(self.ticks.long_stall(settings.lease_ms(), now), now);
         self.catching_up.set_patient(self.leadership.wants_primary());
         if self.ticks.begin(now) {
             self.catching_up.wait_longer(now);

@@ -3,15 +3,16 @@
 //! A node that is leaving still serves clients, but announces itself as the worst candidate. So a
 //! peer takes over the role of the primary, and that one drops the node from the voters (Q5). At
 //! its shutdown the node ends its membership, provided that nothing depends on it any more.
-//! Otherwise it stays a member, as after any shutdown.
+//! Otherwise it stays a member, as after any shutdown. A node that is not shut down in time takes
+//! its part again, so an interrupted `headcount leave` does not cost its group a voter.
 
 use super::Leadership;
 use crate::caller::Now;
 use crate::facts::Facts;
 use crate::roster::RosterEntry;
 use crate::wire::vector::{covers, join};
-use crate::wire::{Condition, VersionVector};
-use headcount_base::NodeId;
+use crate::wire::{Condition, Service, VersionVector};
+use headcount_base::{MonoMs, NodeId};
 use headcount_store::Keyspace;
 use thiserror::Error;
 
@@ -50,17 +51,41 @@ pub enum LeaveWait {
     Data,
 }
 
+/// What CLUSTER LEAVE has begun.
+pub(super) struct Leaving {
+    /// The batches that this node held at the beginning, which a peer has to confirm.
+    held: VersionVector,
+    /// When the node takes its part again, unless its shutdown has begun.
+    expires_at_ms: MonoMs,
+}
+
 impl Leadership {
     /// Whether this node has begun to leave.
     pub(crate) fn is_leaving(&self) -> bool {
         self.leaving.is_some()
     }
 
-    /// Begins to leave. The caller has just drained the store.
-    pub(crate) fn begin_leaving(&mut self, facts: Facts, now: Now) {
-        tracing::warn!("This node is leaving: it will end its membership when it shuts down");
-        self.leaving = Some(facts.versions().holds().clone());
-        self.review_soon(now);
+    /// Lets this node be leaving for the next `for_ms`. If the node was not leaving yet, the caller
+    /// has just drained the store.
+    pub(crate) fn leave_within(&mut self, for_ms: u64, facts: Facts, now: Now) {
+        let held = self.leaving.take().map(|it| it.held).unwrap_or_else(|| {
+            tracing::warn!("This node is leaving: it will end its membership when it shuts down");
+            self.review_soon(now);
+            facts.versions().holds().clone()
+        });
+        self.leaving = Some(Leaving { held, expires_at_ms: now.mono_ms.saturating_add(for_ms) });
+    }
+
+    /// Undoes CLUSTER LEAVE once its time has passed without a shutdown.
+    pub(super) fn stay_if_overdue(&mut self, now: Now) {
+        let is_ending = self.quorum.is_stopping || self.own_service() == Service::Ending;
+        if !is_ending && self.leaving.as_ref().is_some_and(|it| now.mono_ms >= it.expires_at_ms) {
+            tracing::warn!(
+                "This node has begun to leave, but was not shut down in time. It stays a member. \
+                 To take it out, run `headcount leave`"
+            );
+            self.stay(now);
+        }
     }
 
     /// Undoes CLUSTER LEAVE.
@@ -125,8 +150,9 @@ impl Leadership {
         let (me, keeps_slots) = (facts.settings().node, keeps_slots(facts));
         let foreign = facts.moves.division().map(|it| it.kept().others());
         let is_voter = || self.majorities(facts).0.iter().flatten().any(|node| *node == me);
-        let has_data =
-            |held| successors.iter().any(|node| is_held_by(facts, *node, held, needs_disk));
+        let has_data = |Leaving { held, .. }: &Leaving| {
+            successors.iter().any(|node| is_held_by(facts, *node, held, needs_disk))
+        };
         if facts.view.slot_map().is_moving()
             || foreign.is_some_and(|slots| keyspace.digests().has_keys_in(&slots))
         {

@@ -40,10 +40,11 @@ use crate::roster::{Election, NoSuccessor, Roster};
 use crate::service::{PrimaryRole, ServiceNotices};
 use crate::settings::PrimarySettings;
 use crate::ticks::LongStall;
-use crate::wire::{Service, VersionVector, VoterRecord};
+use crate::wire::{Service, VoterRecord};
 use choice::Review;
 use headcount_base::{MonoMs, NodeId};
 use headcount_config::Prefixes;
+use leaving::Leaving;
 use std::sync::Arc;
 
 /// This node's role in its group, and how far a change of the primary has come.
@@ -57,8 +58,7 @@ pub struct Leadership {
     review: Review,
     election: Election,
     quorum: Quorum,
-    /// Set by CLUSTER LEAVE: the batches that this node held then, which a peer has to confirm.
-    leaving: Option<VersionVector>,
+    leaving: Option<Leaving>,
 }
 
 /// What commands and the peer thread ask and decide. The next tick acts on each decision.
@@ -168,7 +168,8 @@ impl Leadership {
     }
 
     /// Records that a tick begins, perhaps after a `stall` in which peers have replaced this node.
-    pub(crate) fn begin_tick(&mut self, stall: Option<LongStall>) {
+    pub(crate) fn begin_tick(&mut self, stall: Option<LongStall>, now: Now) {
+        self.stay_if_overdue(now);
         if stall.is_some() {
             // The nodes that have voted so far may have followed another node since.
             self.quorum.tenure.take_if(|it| it.awaits_connected_voters());

@@ -4,7 +4,7 @@ use super::*;
 use crate::effects::Effect;
 use crate::facts::Fixture;
 use crate::service::PrimaryRoute;
-use crate::wire::{Notice, Packet, ProtocolVersion};
+use crate::wire::{Notice, Packet, ProtocolVersion, VersionVector};
 use headcount_config::Config;
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};

@@ -228,8 +228,7 @@ Examples:
     /// Take a running node out of its cluster, and shut it down
     #[command(after_help = "\
 The node first hands over its writes, its role and its votes. It stays if its group would lose its \
-keys or its majority. If the subcommand is interrupted, run it again, or send the node CLUSTER \
-LEAVE ABORT.
+keys or its majority. If the subcommand is interrupted, the node stays, too.
 
 Example:
   headcount leave --port 7003")]

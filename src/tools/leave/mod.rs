@@ -20,6 +20,9 @@ use vote::VoteTransfer;
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How long a node may take to shut down, and the others to notice that.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long a node goes on leaving after the subcommand has last asked it, as after Ctrl-C.
+const LEASE: Duration = Duration::from_secs(5);
+const VOTE: &str = "the node's vote on linearizable keys to move";
 
 /// Why the node has not left. The text is shown to the user.
 #[derive(Debug, Error)]
@@ -52,7 +55,7 @@ pub fn run(options: &LeaveOptions) -> Result<(), LeaveError> {
     let mut client = remote::connect(login)?;
     let node = field(&replication_info(&mut client)?, "node_id").to_owned();
     let others = other_nodes(&mut client, login)?;
-    hand_over(&mut client, |_| true, *timeout)
+    hand_over(&mut client, |_| true, *timeout, LEASE)
         .and_then(|()| shut_down(&mut client))
         .inspect_err(|_| stay(login))?;
     await_removal(&node, others)?;
@@ -60,20 +63,23 @@ pub fn run(options: &LeaveOptions) -> Result<(), LeaveError> {
     Ok(())
 }
 
-/// Waits until the next shutdown of a node will take it out of the cluster. Its vote on
-/// linearizable keys goes to a node whose address `stays` accepts. After an error the node may
-/// still be leaving, until [`stay`] is called.
+/// Waits until a shutdown of a node within the time of the `lease` will take it out of the cluster.
+/// Its vote on linearizable keys goes to a node whose address `stays` accepts. After an error the
+/// node may still be leaving, until [`stay`] is called or the lease ends.
 pub(crate) fn hand_over(
     client: &mut Client,
     stays: impl Fn(&str) -> bool,
     timeout: Duration,
+    lease: Duration,
 ) -> Result<(), LeaveError> {
     let (began, mut vote, mut reported) = (Instant::now(), VoteTransfer::default(), String::new());
+    let seconds = lease.as_secs().min(u32::MAX.into()).to_string();
     loop {
-        let awaited = match ask(client, &[b"CLUSTER", b"LEAVE"])? {
+        let awaited = match ask(client, &[b"CLUSTER", b"LEAVE", seconds.as_bytes()])? {
             Reply::Error(text) if KnownError::LeaveWaits.matches(&text) => {
                 String::from_utf8_lossy(&text).replace(KnownError::LeaveWaits.text(), "")
             }
+            Reply::Error(text) if KnownError::LeaveWaitsForVote.matches(&text) => VOTE.to_owned(),
             error @ Reply::Error(_) => return Err(remote::unexpected(&error).into()),
             _ => return Ok(()),
         };
@@ -82,18 +88,19 @@ pub(crate) fn hand_over(
         }
         // Nodes that begin to leave at the same time learn of each other in this pause.
         thread::sleep(POLL_INTERVAL);
-        if !vote.advance(client, &stays)? && awaited != reported {
+        if awaited == VOTE {
+            vote.advance(client, &stays)?;
+        } else if awaited != reported {
             say(&format!("Waiting for {awaited}"));
             reported = awaited;
         }
     }
 }
 
-/// Lets a node that is leaving take its part again. One that cannot be reached does so when it
-/// restarts.
+/// Lets a node that is leaving take its part again. One that cannot be reached does so when its
+/// lease ends.
 pub(crate) fn stay(login: &Login) {
-    let _ =
-        remote::connect(login).and_then(|mut it| call(&mut it, &[b"CLUSTER", b"LEAVE", b"ABORT"]));
+    let _ = remote::connect(login).and_then(|mut it| call(&mut it, &[b"CLUSTER", b"LEAVE", b"0"]));
 }
 
 fn shut_down(client: &mut Client) -> Result<(), LeaveError> {

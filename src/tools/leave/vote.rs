@@ -15,17 +15,17 @@ pub(super) struct VoteTransfer {
 }
 
 impl VoteTransfer {
-    /// Takes the next step. Returns false if the node has no vote.
+    /// Takes the next step.
     pub(super) fn advance(
         &mut self,
         client: &mut Client,
         stays: impl Fn(&str) -> bool,
-    ) -> Result<bool, LeaveError> {
+    ) -> Result<(), LeaveError> {
         let (info, before) = (replication_info(client)?, voters(client)?);
         let is_voter = |address: &str| before.iter().any(|voter| voter.address == address);
         let own = field(&info, "node_address");
         if !is_voter(own) || is_changing(&before) {
-            return Ok(is_voter(own));
+            return Ok(());
         }
         let is_free = |address: &str| {
             stays(address) && !is_voter(address) && !self.tried.iter().any(|it| it == address)
@@ -46,7 +46,7 @@ impl VoteTransfer {
                 return Err(LeaveError::Vote(error));
             }
         }
-        Ok(true)
+        Ok(())
     }
 }
 

@@ -21,6 +21,8 @@ use thiserror::Error;
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Minimum time between two messages about what is awaited.
 const REPORT_INTERVAL: Duration = Duration::from_secs(2);
+/// The time that the orchestrator has for stopping the nodes that have handed everything over.
+const STOPPED_WITHIN: Duration = Duration::from_mins(10);
 
 /// Why the cluster does not fit the list of nodes. The text is shown to the user.
 #[derive(Debug, Error)]
@@ -128,7 +130,7 @@ fn rebalance(
 fn hand_over(options: &ScaleOptions, address: &str, time: Duration) -> Result<(), Box<dyn Error>> {
     let mut client = remote::connect(&login_at(&options.login, address))?;
     let stays = |address: &str| options.to.iter().any(|node| node.address == address);
-    Ok(leave::hand_over(&mut client, stays, time)?)
+    Ok(leave::hand_over(&mut client, stays, time, time.saturating_add(STOPPED_WITHIN))?)
 }
 
 fn remove(options: &ScaleOptions, through: &str, node: &str) -> Result<(), Box<dyn Error>> {

@@ -84,7 +84,7 @@ fn a_node_that_is_leaving_gets_no_vote() {
     nodes.run(1);
     nodes.cluster.wait_for_links();
     eventually("the node may leave", || {
-        try_ask::<()>(&mut nodes.cluster.connect(1), "CLUSTER LEAVE").is_ok()
+        try_ask::<()>(&mut nodes.cluster.connect(1), "CLUSTER LEAVE 600").is_ok()
     });
     // The second write follows the notice that tells the voter.
     tell(&mut nodes.cluster.connect(1), &["INCR views", "WAIT 1 0", "INCR views", "WAIT 1 0"]);
@@ -147,11 +147,38 @@ fn a_quorum_of_linearizable_keys_is_not_given_up() {
 fn a_node_whose_successor_is_gone_stays_a_member() {
     let mut cluster = Cluster::with(2, &["--appendonly", "yes"]);
     let mut client = cluster.connect(1);
-    eventually("the node may leave", || try_ask::<()>(&mut client, "CLUSTER LEAVE").is_ok());
+    eventually("the node may leave", || try_ask::<()>(&mut client, "CLUSTER LEAVE 600").is_ok());
     cluster.between(&[0], &[1], Way::Reset);
     tell(&mut client, &["INCR views"]);
     cluster.restart_unconnected(1);
     cluster.heal().converge();
     assert!(cluster.log(1).contains("This node stays a member"));
     assert_eq!(ask::<i64>(&mut cluster.connect(0), "GET views"), 1);
+}
+
+#[test]
+fn voters_that_are_stopped_and_removed_in_quick_succession_leave_a_quorum() {
+    let mut nodes = Voters::start(3, &[]);
+    nodes.cluster.stop(2);
+    eventually("the voter is removed", || {
+        try_ask::<()>(&mut nodes.connect(0), "CLUSTER FORGET 3").is_ok()
+    });
+    nodes.cluster.stop(1);
+    let said = refusal(&nodes.cluster, 0, "CLUSTER FORGET 2");
+    assert!(said.contains("too few voters of linearizable keys"), "{said}");
+    nodes.run(1);
+    assert_eq!(nodes.incr_until_done(0, "exact:views"), 1);
+}
+
+#[test]
+fn a_node_that_is_not_shut_down_in_time_gets_its_vote_back() {
+    let mut cluster = Cluster::with(3, &[QUORUM, &["--appendonly", "yes"]].concat());
+    await_voters(&cluster, 0, 3);
+    let mut client = cluster.connect(2);
+    eventually("the node may leave", || try_ask::<()>(&mut client, "CLUSTER LEAVE 600").is_ok());
+    await_voters(&cluster, 0, 2);
+    tell(&mut client, &["CLUSTER LEAVE 1"]);
+    await_voters(&cluster, 0, 3);
+    cluster.stop(2);
+    assert_eq!(cluster.peers(0).len(), 2);
 }

@@ -196,7 +196,7 @@ fn a_node_that_has_left_brings_nothing_back_through_an_absent_member() {
     cluster.stop(1);
     tell(&mut cluster.connect(2), &["SET session 1"]);
     eventually("the node may leave", || {
-        try_ask::<()>(&mut cluster.connect(2), "CLUSTER LEAVE").is_ok()
+        try_ask::<()>(&mut cluster.connect(2), "CLUSTER LEAVE 600").is_ok()
     });
     cluster.stop(2);
     cluster.stop(0);
