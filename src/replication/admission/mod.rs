@@ -43,6 +43,9 @@ pub(crate) struct Admission {
     pub(crate) judges_without_keys: BTreeSet<NodeId>,
     /// The last removed node that this one has refused, and when. It may give up its data for that.
     refused: Option<(NodeId, MonoMs)>,
+    /// The members with whom this node has shared the data that it gave up, and whom its judge does
+    /// not have as members.
+    pub(crate) former_peers: Vec<(NodeId, u64)>,
 }
 
 impl Admission {
@@ -58,6 +61,7 @@ impl Admission {
             met_groups: BTreeSet::new(),
             judges_without_keys: BTreeSet::new(),
             refused: None,
+            former_peers: Vec::new(),
         }
     }
 

@@ -35,13 +35,17 @@ impl Membership {
         self.admission.judge(self.reports(peers, logs), peer)
     }
 
-    /// Refuses a new node while this one knows that it was removed. The new node may not have heard
-    /// of the removal yet, and would merge this node's data.
+    /// Refuses a node that is not in this node's view, if one of the two may have been removed
+    /// without the other knowing. The other one would merge the removed node's data.
     pub(crate) fn check_newcomer(&self, peer: &Greeting, now: Now) -> Result<(), PeerRefusal> {
-        let is_shut_out = self.admission.is_shut_out(self.settings().incarnation, now);
-        match is_shut_out && self.view.get(peer.node).is_none() {
-            true => Err(PeerRefusal::StaysOut(self.view.me())),
-            false => Ok(()),
+        if self.view.get(peer.node).is_some() {
+            Ok(())
+        } else if self.admission.is_shut_out(self.settings().incarnation, now) {
+            Err(PeerRefusal::StaysOut(self.view.me()))
+        } else if self.admission.former_peers.contains(&(peer.node, peer.incarnation)) {
+            Err(PeerRefusal::FormerPeer(self.view.me()))
+        } else {
+            Ok(())
         }
     }
 

@@ -167,6 +167,8 @@ impl Membership {
                 self.departure = Some(Departure::GivingUp { next, awaits_files });
                 // The empty node must not fetch from others that the judge refuses, too.
                 self.admission.provenance.confirmed.clone_from(&verdict.lineage.confirmed);
+                self.admission.former_peers = self.view.incarnations();
+                self.admission.former_peers.retain(|(node, _)| verdict.lineage.excludes(*node));
                 Restart::GiveUp
             }
         };

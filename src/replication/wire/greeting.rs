@@ -135,4 +135,8 @@ pub enum PeerRefusal {
     NeedsQuorum(NodeId),
     #[error("node {0:08x} was removed from its cluster, and connects with no new node")]
     StaysOut(NodeId),
+    #[error(
+        "node {0:08x} has given up its data, and the cluster that it joins does not know the other node"
+    )]
+    FormerPeer(NodeId),
 }

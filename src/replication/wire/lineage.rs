@@ -24,6 +24,11 @@ impl Lineage {
     pub(crate) fn members_of(&self, group: &str) -> &[NodeId] {
         self.groups.get(group).map_or(&[], Vec::as_slice)
     }
+
+    /// Whether a node is known to be no member. A node of 0.5.0 tells no members.
+    pub(crate) fn excludes(&self, node: NodeId) -> bool {
+        !self.groups.is_empty() && !self.groups.values().flatten().any(|it| *it == node)
+    }
 }
 
 /// The batches whose deletions a node has collected, and who has confirmed them.

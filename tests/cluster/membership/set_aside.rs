@@ -95,6 +95,31 @@ fn a_removed_node_joins_empty_and_its_files_can_be_read() {
     }
 }
 
+/// The node 1 gets its verdict first. Once it is empty, only the other removed node has data for it.
+#[test]
+fn nodes_that_were_removed_together_bring_back_no_write() {
+    let (mut cluster, folders) = (Cluster::planned(&SOON), folders::<3>());
+    run_all(&mut cluster, &folders);
+    tell(&mut cluster.connect(0), &["INCR views", "WAIT 2 0"]);
+    cluster.between(&[0], &[1, 2], Way::Reset);
+    tell(&mut cluster.connect(2), &["INCRBY views 100", "WAIT 1 0"]);
+    tell(&mut cluster.connect(0), &["CLUSTER FORGET 2", "CLUSTER FORGET 3"]);
+    let obstacle = folders[1].path().join("setting-aside.tmp");
+    std::fs::write(&obstacle, "").expect("a file");
+    cluster.between(&[0], &[1], Way::Open);
+    let log = || std::fs::read_to_string(folders[1].path().join("log")).expect("a log");
+    eventually("the node has its verdict", || log().contains("Cannot set"));
+    cluster.between(&[0], &[1], Way::Reset);
+    std::fs::remove_file(obstacle).expect("the file is deleted");
+    eventually("the node has met the other removed one", || {
+        let reply = show(&cluster.server(1).connect_early().call(&["GET", "views"]));
+        assert!(!reply.contains("101"), "{reply}");
+        log().contains("has given up its data")
+    });
+    cluster.heal().wait_for_links();
+    await_on_all(&cluster, "MGET views", &[Some(1)]);
+}
+
 #[test]
 fn a_node_that_cannot_set_its_files_aside_waits_until_it_can() {
     let (mut cluster, folders) = (Cluster::planned(&SOON), folders::<2>());
