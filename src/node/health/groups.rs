@@ -52,7 +52,8 @@ fn data_lost(facts: &Facts, _: &Rises) -> Option<Problem> {
 }
 
 fn group_down(facts: &Facts, _: &Rises) -> Option<Problem> {
-    let groups = facts.cluster.as_ref()?.groups_down();
+    // A node that stays out reaches no group, however healthy that is.
+    let groups = facts.cluster.as_ref().filter(|it| it.standoff.is_none())?.groups_down();
     let first = groups.first()?.name;
     let title = format!("No node of {} can be reached", named(&groups));
     let percent = percent(&groups);
@@ -172,7 +173,7 @@ mod tests {
     use super::super::peers::tests::{facts, peer};
     use super::*;
     use headcount_base::UnixMs;
-    use headcount_replication::{PeerStatus, Service};
+    use headcount_replication::{PeerStatus, Service, Standoff};
 
     fn found(facts: &Facts) -> Vec<Problem> {
         OUTAGES.iter().chain(CHECKS).filter_map(|check| check(facts, &Rises::default())).collect()
@@ -199,6 +200,13 @@ mod tests {
         assert!(problem.effect.starts_with("Commands on 1 % of the key slots fail"), "{problem:?}");
         assert!(problem.advice.contains("`cluster-group b`"), "{problem:?}");
         assert_eq!(problem.command.as_deref(), Some("headcount restore BACKUP --group b"));
+    }
+
+    #[test]
+    fn a_node_that_stays_out_advises_no_restore_of_other_groups() {
+        let mut facts = divided(vec![in_b(down(1))]);
+        facts.cluster.as_mut().expect("a cluster").standoff = Some(Standoff::OnlyCopy);
+        assert!(group_down(&facts, &Rises::default()).is_none());
     }
 
     #[test]

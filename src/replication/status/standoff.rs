@@ -31,8 +31,8 @@ impl Standoff {
     pub fn advice(&self) -> String {
         match self {
             Standoff::OnlyCopy => {
-                "Copy its keys to the cluster by `headcount dump --own-group` and `headcount \
-                 restore --lost`. Then start it with an empty `dir`."
+                "Save its keys by `headcount dump --own-group`. Start it again with a new, empty \
+                 `dir`, and then run `headcount restore --lost` with that file."
                     .to_owned()
             }
             Standoff::Awaits(nodes) => format!(
