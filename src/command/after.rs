@@ -5,6 +5,7 @@ use crate::request::linearizable::PendingRequests;
 use crate::request::synced::AwaitSynced;
 use crate::server::info::InfoReport;
 use crate::shared::backup_page::PageOutcome;
+use headcount_base::NodeId;
 use headcount_node::{Confirmation, Met};
 use headcount_paxos::router::MembershipChangeError;
 use headcount_resp::Words;
@@ -51,6 +52,8 @@ pub enum After {
     AwaitPage { page: PageOutcome, silent: bool },
     /// Wait briefly for the first attempt to reach another node (CLUSTER MEET).
     AwaitMeeting { outcome: oneshot::Receiver<Met>, silent: bool },
+    /// Wait briefly until a removed node is no voter of this group any more (CLUSTER FORGET).
+    AwaitFewerVoters { removed: NodeId, silent: bool },
     /// Run this request on every node (CLUSTER EACH).
     AwaitEach { request: Box<Words>, silent: bool },
     /// Join this node's reply with those of the others (CLIENT LIST, KILL and UNBLOCK).

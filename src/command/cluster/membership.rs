@@ -110,7 +110,12 @@ fn forget(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         true => Err(NEEDED_FOR_PRIMARY),
         false => engine.forget(node).then_some(()).ok_or_else(unknown),
     })?;
-    call.reply.ok();
+    if call.session.execution.in_exec {
+        call.reply.ok();
+    } else {
+        let silent = call.session.is_silent();
+        call.session.after = After::AwaitFewerVoters { removed: node, silent };
+    }
     Ok(())
 }
 

@@ -189,9 +189,13 @@ impl Leadership {
             // The voters of another group are not known here, only whether they have a primary.
             return !rest.is_empty() && rest.iter().all(|it| it.lacks_majority());
         }
-        let majorities = &self.quorum.majorities;
-        majorities.0.iter().flatten().any(|voter| *voter == node)
-            && !majorities.are_met_by(|voter| rest.iter().any(|it| it.node == voter))
+        self.is_voter(node)
+            && !self.quorum.majorities.are_met_by(|voter| rest.iter().any(|it| it.node == voter))
+    }
+
+    /// Whether a node counts in a majority that the primary of this node's group needs.
+    pub fn is_voter(&self, node: NodeId) -> bool {
+        self.needs_quorum() && self.quorum.majorities.0.iter().flatten().any(|it| *it == node)
     }
 }
 

@@ -7,6 +7,7 @@ use super::blocked::encode;
 use super::{Connection, End, add};
 use crate::io_buffers::append_input;
 use crate::link::ServedChannel;
+use headcount_base::NodeId;
 use headcount_command::{After, Drains, SHUTDOWN_REFUSED, ScriptRequest};
 use headcount_config::AppendFsync;
 use headcount_node::clients::flag;
@@ -22,6 +23,10 @@ use tokio::time::timeout;
 
 /// How long CLUSTER MEET waits for the other node to answer.
 const MEETING: Duration = Duration::from_secs(3);
+
+/// How long CLUSTER FORGET waits for the change of the voters, and how often it checks for that.
+const DROPPING_VOTER: Duration = Duration::from_secs(5);
+const VOTERS_POLL: Duration = Duration::from_millis(10);
 
 /// How long a node that shuts down waits for a request that is in progress.
 const FINISHING: Duration = Duration::from_millis(1500);
@@ -52,6 +57,9 @@ impl Connection<'_> {
             After::AwaitPage { page, silent } => Box::pin(self.await_page(page, silent)).await,
             After::AwaitMeeting { outcome, silent } => {
                 Box::pin(self.await_meeting(outcome, silent)).await
+            }
+            After::AwaitFewerVoters { removed, silent } => {
+                Box::pin(self.await_fewer_voters(removed, silent)).await
             }
             After::AwaitEach { request, silent } => {
                 Box::pin(self.await_each(&request, silent)).await
@@ -180,6 +188,20 @@ impl Connection<'_> {
     ) -> Result<(), End> {
         let met = self.wait_for(flag::AWAITS_REPLY, timeout(MEETING, outcome)).await?;
         self.send_outcome(met.map_or(Ok(()), |met| met.unwrap_or(Ok(()))), silent).await
+    }
+
+    /// Replies to CLUSTER FORGET once the primary has dropped the removed node from the voters. That
+    /// needs a majority of the old voters, which the next node that is stopped could take away.
+    async fn await_fewer_voters(&mut self, removed: NodeId, silent: bool) -> Result<(), End> {
+        let cluster = self.shared.node.cluster.clone();
+        let dropped = async {
+            while cluster.as_ref().is_some_and(|it| it.engine.lock().leadership.is_voter(removed)) {
+                tokio::time::sleep(VOTERS_POLL).await;
+            }
+        };
+        // The node is removed even if the time passes.
+        _ = self.wait_for(flag::AWAITS_REPLY, timeout(DROPPING_VOTER, dropped)).await?;
+        self.send_outcome(Ok(()), silent).await
     }
 
     /// Replies OK, or counts the error and replies with it.

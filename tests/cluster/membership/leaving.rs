@@ -1,6 +1,7 @@
 //! A cluster shrinks by `headcount leave`, or by CLUSTER FORGET, and keeps its keys and majorities.
 
 use std::process::Command;
+use std::time::Duration;
 
 use headcount_resp::info_text::part;
 use rustix::process::Signal;
@@ -168,6 +169,23 @@ fn voters_that_are_stopped_and_removed_in_quick_succession_leave_a_quorum() {
     assert!(said.contains("too few voters of linearizable keys"), "{said}");
     nodes.run(1);
     assert_eq!(nodes.incr_until_done(0, "exact:views"), 1);
+}
+
+#[test]
+fn a_group_keeps_its_primary_if_the_next_node_stops_right_after_a_removal() {
+    let mut cluster = Cluster::with(5, &[QUORUM, &["--appendonly", "yes"]].concat());
+    for node in 0..5 {
+        await_voters(&cluster, node, 5);
+    }
+    // A change of the voters takes several round trips.
+    cluster.between(&[0], &[1, 2, 3, 4], Way::Slow(Duration::from_millis(30)));
+    for node in [4, 3, 2] {
+        cluster.stop(node);
+        tell(&mut cluster.connect(0), &[&format!("CLUSTER FORGET {}", node + 1)]);
+        let voters = cluster.server(0).info("primary_voters").expect("a field");
+        assert_eq!(voters.split(',').count(), node, "{voters}");
+    }
+    assert_eq!(ask::<i64>(&mut cluster.connect(1), "INCR views"), 1);
 }
 
 #[test]
