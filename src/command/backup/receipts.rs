@@ -1,4 +1,4 @@
-//! BACKUP.RESTORED: reads and sets the receipts of completed restores.
+//! BACKUP.RESTORED: lists and adds the receipts of restores.
 
 use super::{BASE, WRITES, check_writes_all};
 use crate::table::{Command, Flags};
@@ -6,11 +6,11 @@ use crate::{Call, CommandError};
 
 pub(super) const RESTORED: Command = Command {
     name: "backup.restored",
-    arity: -2,
+    arity: -1,
     flags: WRITES.or(Flags::DENYOOM),
     since: "headcount 0.6",
-    summary: "Reads or records that a backup was restored here. `headcount restore` sends it.",
-    syntax: "receipt [SET]",
+    summary: "Lists the receipts of restores, or adds one. `headcount restore` sends it.",
+    syntax: "[receipt]",
     run: restored,
     ..BASE
 };
@@ -18,14 +18,18 @@ pub(super) const RESTORED: Command = Command {
 fn restored(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     check_writes_all(call)?;
     let (receipts, now_ms) = (call.node.keyspace.restore_receipts(), call.now_ms());
-    match call.args.get(2) {
-        None => call.reply.integer(receipts.contains(&call.args[1], now_ms).into()),
-        Some(option) if option.eq_ignore_ascii_case(b"set") && call.args.len() == 3 => {
+    match call.args.len() {
+        1 => {
+            let all = receipts.all(now_ms);
+            call.reply.array(all.len());
+            all.iter().for_each(|receipt| call.reply.bulk(receipt));
+        }
+        2 => {
             receipts.add(&call.args[1], now_ms);
             call.thread_stats.changed();
             call.reply.ok();
         }
-        Some(_) => return Err(CommandError::SYNTAX),
+        _ => return Err(CommandError::SYNTAX),
     }
     Ok(())
 }

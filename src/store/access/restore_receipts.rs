@@ -19,14 +19,16 @@ pub struct RestoreReceipts<'k> {
 }
 
 impl RestoreReceipts<'_> {
-    pub fn contains(self, receipt: &[u8], now_ms: u64) -> bool {
+    pub fn all(self, now_ms: u64) -> Vec<Vec<u8>> {
+        // Opening the key would create the database.
+        if !self.keyspace.is_in_use(TOKENS) {
+            return Vec::new();
+        }
         let name = name();
         let set = KeyRef::new(TOKENS, &name);
-        // Opening the key would create the database.
-        self.keyspace.is_in_use(TOKENS) && {
-            let keys = self.keyspace.open(set, Mode::Exclusive, now_ms);
-            matches!(keys.members::<()>(set), Ok(Some(all)) if all.contains(receipt))
-        }
+        let keys = self.keyspace.open(set, Mode::Exclusive, now_ms);
+        let all = keys.members::<()>(set).ok().flatten();
+        all.map(|all| all.iter().map(<[u8]>::to_vec).collect()).unwrap_or_default()
     }
 
     pub fn add(self, receipt: &[u8], now_ms: u64) {

@@ -55,8 +55,8 @@ pub enum BackupError {
     )]
     Interrupted { error: Box<BackupError>, count: u64 },
     #[error(
-        "Nothing was restored: `headcount restore --new` has written this backup here before, so a merge would count it \
-         twice. Only --new can write it again"
+        "Nothing was restored: `headcount restore --new` has run here since this backup was written, so a merge might \
+         count it twice. Only --new can restore this backup"
     )]
     Overwritten,
     #[error("Nothing was restored, because the backup has no keys")]

@@ -24,7 +24,7 @@ use headcount_node::clock::unix_ms;
 use headcount_replication::Payload;
 use headcount_resp::{ErrorCode, KnownError};
 use linearizable::LinearizableRestore;
-use receipts::{Receipts, Way};
+use receipts::Receipts;
 use summary::{DELETED, RestoreSummary};
 
 /// Time after which retries are given up, because the server's peers seem to be unreachable.
@@ -83,8 +83,9 @@ pub fn restore(options: &RestoreOptions) -> Result<(), BackupError> {
     let (begun, mut progress) = (Instant::now(), ProgressMeter::begin(input.bytes));
     let mut needs_receipt = options.new;
     let read = reader.each(|key, offset| {
-        if std::mem::take(&mut needs_receipt) {
-            receipts.set(&mut restore.client)?;
+        if needs_receipt && Section::of(key) == Section::Keys && restore.groups.take(key.name) {
+            needs_receipt = false;
+            receipts.add(&mut restore.client)?;
         }
         progress.show(offset, restore.summary.restored());
         restore.entry(key)
@@ -109,7 +110,7 @@ pub fn restore(options: &RestoreOptions) -> Result<(), BackupError> {
         }
         Ok(()) => {
             restore.check_effect(describe_origin(&reader.header()))?;
-            receipts.set(&mut restore.client)
+            if options.new { Ok(()) } else { receipts.add(&mut restore.client) }
         }
     }
 }
@@ -125,10 +126,11 @@ fn is_lost(
     if options.new || groups.are_lost() {
         return Ok(groups.are_lost());
     }
-    if !groups.has_loss() && receipts.has(client, Way::Overwritten)? {
+    let earlier = receipts.read(client)?;
+    if !groups.has_loss() && earlier.has_overwritten {
         return Err(BackupError::Overwritten);
     }
-    let is_repeated = options.lost && receipts.has(client, Way::Merged)?;
+    let is_repeated = options.lost && earlier.has_merged;
     if is_repeated {
         writeln!(io::stderr(), "--lost is ignored, because this backup was restored here before")
             .ok();

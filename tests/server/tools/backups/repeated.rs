@@ -42,15 +42,23 @@ fn a_backup_that_has_overwritten_only_some_keys_is_not_merged() {
 }
 
 #[test]
-fn a_backup_that_has_overwritten_the_keys_is_not_merged_into_them() {
+fn only_backups_from_after_an_overwriting_restore_are_merged() {
     let (source, server) = (start_with_log(), start_with_log());
-    let folder = TempDir::new().expect("a folder");
-    ask(&mut source.connect(), "INCRBY usage 7");
-    dump(&source, &backup(&folder));
-    restored(&server, &backup(&folder), &["--new"]);
-    for flags in [&[][..], &["--lost"]] {
-        let output = restore(&server, &backup(&folder), flags);
-        assert_eq!(ask(&mut server.connect(), "GET usage"), "\"7\"");
-        assert!(!output.status.success() && output_text(&output).contains("count it twice"));
+    let folders = [(); 3].map(|()| TempDir::new().expect("a folder"));
+    let [used, newer, own] = folders.each_ref().map(backup);
+    for path in [&used, &newer] {
+        ask(&mut source.connect(), "INCRBY usage 7");
+        dump(&source, path);
     }
+    restored(&server, &used, &["--new"]);
+    for path in [&used, &newer] {
+        for flags in [&[][..], &["--lost"]] {
+            let output = restore(&server, path, flags);
+            assert_eq!(ask(&mut server.connect(), "GET usage"), "\"7\"");
+            assert!(!output.status.success() && output_text(&output).contains("count it twice"));
+        }
+    }
+    dump(&server, &own);
+    restored(&server, &own, &[]);
+    assert_eq!(ask(&mut server.connect(), "GET usage"), "\"7\"");
 }
