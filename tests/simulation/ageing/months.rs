@@ -35,7 +35,7 @@ fn pass_day(cluster: &mut SimulatedCluster) {
 fn a_node_that_is_replaced_at_a_new_address_is_removed_after_a_week_of_restarts() {
     fix_hash_seed();
     let mut cluster = SimulatedCluster::start(Clock::DAYS, Conditions::default());
-    let mut tombstones = Vec::new();
+    let (mut tombstones, mut bytes) = (Vec::new(), Vec::new());
     for node in (0..NODES).cycle().take(9) {
         cluster.apply(Fault::Kill, node).expect("the nodes run");
         cluster.start_empty(node);
@@ -49,7 +49,9 @@ fn a_node_that_is_replaced_at_a_new_address_is_removed_after_a_week_of_restarts(
             );
         }
         tombstones.push((0..NODES).map(|node| cluster.tombstones_waiting(node)).sum::<usize>());
+        bytes.push((0..NODES).map(|node| cluster.counted_bytes(node)).max().expect("a node"));
     }
     assert_eq!(tombstones, [0; 9]);
+    assert!(bytes.iter().all(|it| *it <= bytes[0] * 12 / 10), "{bytes:?}");
     assert_eq!(cluster.with_key(2, "days", |keys, key| keys.add(key, 0).ok()), Some(Some(90)));
 }
