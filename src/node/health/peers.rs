@@ -14,6 +14,7 @@ pub(crate) const CHECKS: &[Check] = &[
     voter_log,
     no_quorum,
     missing_voters,
+    removed_voter,
     peer_problems,
     loading_peers,
     clocks,
@@ -244,6 +245,22 @@ fn missing_voters(facts: &Facts, _: &Rises) -> Option<Problem> {
         .docs("operate/voters.md#set-them-up")
         .after(RECONNECT_MS),
     )
+}
+
+/// CLUSTER FORGET leaves the voters of linearizable keys as they are, and ends all other reports
+/// that the node is down.
+fn removed_voter(facts: &Facts, _: &Rises) -> Option<Problem> {
+    let (stats, status) = facts.consensus.as_ref().zip(facts.cluster.as_ref())?;
+    let absent = stats.members.iter().filter(|voter| !voter.is_reachable);
+    let mut addresses = absent.map(|voter| String::from_utf8_lossy(&voter.address));
+    let address = addresses.find(|it| status.peers.iter().all(|peer| peer.address != *it))?;
+    let title = format!("The voter at {address} is no member of the cluster");
+    let problem = Problem::new(Severity::Warning, "voters-missing", title)
+        .effect("It counts as a failed voter, so linearizable keys survive one failure less.")
+        .advice("Make another node a voter by CLUSTER VOTER ADD, if there is one. Then run:")
+        .command(format!("CLUSTER VOTER REMOVE {address}"))
+        .docs("operate/voters.md#change-the-voters");
+    Some(problem.after(RECONNECT_MS))
 }
 
 fn voter_log(facts: &Facts, _: &Rises) -> Option<Problem> {

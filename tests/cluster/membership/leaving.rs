@@ -12,6 +12,7 @@ use crate::linearizable::voters::Voters;
 use crate::nodes::Cluster;
 use crate::proxy::Way;
 use crate::support::{eventually, program};
+use crate::tools::overview::await_problem;
 
 const QUORUM: &[&str] = &["--primary-prefix", "*", "--primary-quorum", "yes"];
 
@@ -169,6 +170,7 @@ fn voters_that_are_stopped_and_removed_in_quick_succession_leave_a_quorum() {
     assert!(said.contains("too few voters of linearizable keys"), "{said}");
     nodes.run(1);
     assert_eq!(nodes.incr_until_done(0, "exact:views"), 1);
+    await_problem(&nodes.cluster, 0, "voters-missing", "CLUSTER VOTER REMOVE");
 }
 
 #[test]
