@@ -190,8 +190,8 @@ impl Connection<'_> {
         self.send_outcome(met.map_or(Ok(()), |met| met.unwrap_or(Ok(()))), silent).await
     }
 
-    /// Replies to CLUSTER FORGET once the primary has dropped the removed node from the voters. That
-    /// needs a majority of the old voters, which the next node that is stopped could take away.
+    /// Replies to CLUSTER FORGET once the primary has dropped the removed node from the voters.
+    /// That needs a majority of the old voters, which the stop of the next node could take away.
     async fn await_fewer_voters(&mut self, removed: NodeId, silent: bool) -> Result<(), End> {
         let cluster = self.shared.node.cluster.clone();
         let dropped = async {

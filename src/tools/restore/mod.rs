@@ -99,20 +99,11 @@ pub fn restore(options: &RestoreOptions) -> Result<(), BackupError> {
         Ok(_) => restore.end_section(true),
     };
     progress.end();
-    let summary = &restore.summary;
-    write!(io::stdout(), "{}", summary.report(reader.offset(), begun.elapsed())).ok();
-    match result {
-        Err(error) => {
-            Err(BackupError::Interrupted { error: error.into(), count: summary.restored() })
-        }
-        Ok(()) if summary.refusals() > 0 => {
-            Err(BackupError::KeysRefused { count: summary.refusals() })
-        }
-        Ok(()) => {
-            restore.check_effect(describe_origin(&reader.header()))?;
-            if options.new { Ok(()) } else { receipts.add(&mut restore.client) }
-        }
-    }
+    write!(io::stdout(), "{}", restore.summary.report(reader.offset(), begun.elapsed())).ok();
+    let count = restore.summary.restored();
+    result.map_err(|error| BackupError::Interrupted { error: error.into(), count })?;
+    restore.check_effect(describe_origin(&reader.header()))?;
+    if options.new { Ok(()) } else { receipts.add(&mut restore.client) }
 }
 
 /// Whether the keys are merged as into groups that have lost their data. Fails if a merge would
@@ -187,9 +178,12 @@ fn push_key(batch: &mut RestoreBatch, restore: &[&[u8]], error: Vec<u8>) {
 }
 
 impl Restore {
-    /// Fails if the backup was incomplete or the wrong one, although no key was refused. A repeated
+    /// Fails if a key was refused, or if the backup was incomplete or the wrong one. A repeated
     /// restore succeeds, because the keys are as they should be.
     fn check_effect(&mut self, origin: String) -> Result<(), BackupError> {
+        if self.summary.refusals() > 0 {
+            return Err(BackupError::KeysRefused { count: self.summary.refusals() });
+        }
         if let Some(gap) = self.summary.gap.take() {
             return Err(BackupError::Incomplete(gap));
         }

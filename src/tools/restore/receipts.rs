@@ -1,4 +1,4 @@
-//! Keeps a backup from counting twice in a cluster into which it, or another one, has been restored.
+//! Keeps a backup from counting twice in a cluster that has had a restore before.
 //!
 //! `--lost` is right only for nodes that have never had the backup's keys, and they cannot tell
 //! once they have dropped their tombstones. So a complete merge leaves a receipt in the cluster.

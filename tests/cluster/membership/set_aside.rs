@@ -95,7 +95,7 @@ fn a_removed_node_joins_empty_and_its_files_can_be_read() {
     }
 }
 
-/// The node 1 gets its verdict first. Once it is empty, only the other removed node has data for it.
+/// Node 1 gets its verdict first. Once it is empty, only the other removed node has data for it.
 #[test]
 fn nodes_that_were_removed_together_bring_back_no_write() {
     let (mut cluster, folders) = (Cluster::planned(&SOON), folders::<3>());
