@@ -3,11 +3,11 @@
 
 use crate::rare_limits::{gap, plain, removal};
 use crate::seeds::seeds;
-use crate::simulator::plan::{Action, Setting, Step};
+use crate::simulator::plan::{Action, Fault, Setting, Step};
 use crate::simulator::profiles::{
     AWAY, AWAY_AND_EMPTIED, AWAY_AND_RESTARTED, DELIVERY_AND_AWAY, OLD_COPIES, TYPES_AWAY,
 };
-use crate::simulator::runner::{explore, replay_in};
+use crate::simulator::runner::{explore, replay, replay_in};
 
 #[test]
 fn a_removed_node_joins_empty() {
@@ -48,4 +48,15 @@ fn a_node_that_was_removed_during_a_catch_up_joins_empty() {
         steps.sort_by_key(|(at_ms, _)| *at_ms);
         replay_in(Setting { window_bytes: 1_500, ..plain() }, seed, &steps);
     }
+}
+
+/// Node 4 joins the side of node 0 while that is cut off and removed, and knows no other address.
+#[test]
+fn a_node_that_knows_only_a_removed_one_finds_the_cluster() {
+    let faults = [
+        (3_147, Fault::Split { side: 1 }),
+        (6_963, Fault::Start { node: 4 }),
+        (13_733, Fault::Heal),
+    ];
+    replay(&AWAY_AND_RESTARTED, 308_011_007, &faults.map(|(at_ms, it)| (at_ms, Action::Fault(it))));
 }

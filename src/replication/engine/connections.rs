@@ -186,7 +186,7 @@ impl ReplicationEngine {
             return Err(PeerRefusal::OnProbation);
         }
         self.membership.judge(peer, &self.peers, &self.logs)?;
-        self.membership.check_newcomer(peer, now)
+        self.membership.check_newcomer(peer, self.catching_up.is_new(), now)
     }
 
     /// Records a peer's current identity and addresses.

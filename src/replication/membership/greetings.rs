@@ -36,13 +36,20 @@ impl Membership {
     }
 
     /// Refuses a node that is not in this node's view, if one of the two may have been removed
-    /// without the other knowing. The other one would merge the removed node's data.
-    pub(crate) fn check_newcomer(&self, peer: &Greeting, now: Now) -> Result<(), PeerRefusal> {
+    /// without the other knowing. The other one would merge the removed node's data. While this
+    /// node `is_joining`, its view may lack the cluster's removals.
+    pub(crate) fn check_newcomer(
+        &self,
+        peer: &Greeting,
+        is_joining: bool,
+        now: Now,
+    ) -> Result<(), PeerRefusal> {
         if self.view.get(peer.node).is_some() {
             Ok(())
         } else if self.admission.is_shut_out(self.settings().incarnation, now) {
             Err(PeerRefusal::StaysOut(self.view.me()))
-        } else if self.admission.former_peers.contains(&(peer.node, peer.incarnation)) {
+        } else if is_joining && self.admission.former_peers.contains(&(peer.node, peer.incarnation))
+        {
             Err(PeerRefusal::FormerPeer(self.view.me()))
         } else {
             Ok(())

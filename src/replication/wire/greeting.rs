@@ -136,7 +136,7 @@ pub enum PeerRefusal {
     #[error("node {0:08x} was removed from its cluster, and connects with no new node")]
     StaysOut(NodeId),
     #[error(
-        "node {0:08x} has given up its data, and the cluster that it joins does not know the other node"
+        "node {0:08x} has given up its data, and connects with its former peers only once it has joined again"
     )]
     FormerPeer(NodeId),
 }
