@@ -154,6 +154,7 @@ impl BoardState {
                 conflicts::CHECKS,
                 recording::CHECKS,
                 tokens::CHECKS,
+                peers::OWN_CHECKS,
             ]
             .concat(),
         );

@@ -8,9 +8,10 @@ use super::text::{listed, name, names, time};
 use super::{Problem, Severity};
 use headcount_replication::{PeerStatus, Remedy, Service, WorstProblem};
 
+/// Checks whose problems the peers cannot see themselves.
+pub(crate) const OWN_CHECKS: &[Check] = &[set_aside];
 pub(crate) const CHECKS: &[Check] = &[
     removed,
-    set_aside,
     voter_log,
     no_quorum,
     missing_voters,

@@ -75,6 +75,7 @@ fn a_removed_node_joins_empty_and_its_files_can_be_read() {
 
         let [aside] = &folders_aside(&folders[2])[..] else { panic!("not one folder") };
         await_problem(&cluster, 2, "data-set-aside", "set-aside-");
+        await_problem(&cluster, 0, "peer-troubled", "set-aside-");
         let old =
             Server::headcount(&["--dir", aside.to_str().expect("UTF-8"), "--appendonly", "yes"]);
         assert_eq!(
