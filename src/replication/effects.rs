@@ -1,4 +1,5 @@
-//! What the four parts ask the engine to do. A part changes only its own state and the store.
+//! What the parts of the engine (membership, catching up, garbage and leadership) ask the engine to
+//! do. A part does not change the peers or another part itself. It returns an effect instead.
 
 use crate::batch_logs::LogEffect;
 use crate::caller::Now;
@@ -13,13 +14,15 @@ pub(crate) enum Effect {
     Logs(LogEffect),
     /// Makes a tick due at once, unless the last one has just run.
     WakeSoon,
-    /// Another node's entry in the membership view has changed by a merge.
+    /// A merge has changed another node's entry in the membership view. `before` is `None` if the
+    /// view had no entry for that node.
     EntryMerged {
         before: Option<Box<ViewEntry>>,
         now: Now,
         after: Box<ViewEntry>,
     },
-    /// This node has ended the membership of an incarnation. `why` completes "node N …" in the log.
+    /// This node has ended the membership of `node`, whose incarnation was `incarnation`. `why`
+    /// completes "node N …" in the log.
     MemberRemoved {
         node: NodeId,
         incarnation: u64,
@@ -29,13 +32,17 @@ pub(crate) enum Effect {
     ViewChanged,
     /// This node writes in a fresh epoch, and so begins a new batch log.
     EpochBegun,
-    /// This node knows in which epoch it writes, so that clients need not wait for that any more.
+    /// This node has decided in which epoch it writes. Clients, which had to wait for that
+    /// decision, may be served once the node has caught up.
     EpochSettled,
-    /// These members keep more garbage from being collected than its budget allows.
+    /// The garbage exceeds its budget, and waits for the confirmations of these members. The list
+    /// is empty while the garbage is within its budget.
     GarbageWaitsFor(Vec<NodeId>),
-    /// The replies of this primary may now show writes that its own batches lack (Q6).
+    /// The replies of this primary may now show writes of other nodes. This node's own batches lack
+    /// those writes, so a group that takes over its slots needs an anti-entropy round (Q6).
     ForeignWritesShown,
-    /// A peer has released slots that this node's group gets (Q6).
+    /// A peer has *released* slots that are moving to this node's group: their old group serves
+    /// them no more, and this node may fetch them from that peer (Q6).
     SlotsReleased {
         node: NodeId,
         batches: Option<ReleasedBatches>,

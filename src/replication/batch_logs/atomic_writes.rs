@@ -1,4 +1,5 @@
-//! Remembers which of the states that peers send were written by multi-key commands.
+//! Remembers which of the states that peers send were written by multi-key commands, so that this
+//! node never forwards half of a command. The *ties* of a frame name these states.
 
 use super::BatchLogs;
 use crate::members::MembershipView;
@@ -7,7 +8,8 @@ use crate::wire::{OF_ANSWER, TIED_MAX, Tied, Ties, VersionVector};
 use headcount_base::Replica;
 
 impl BatchLogs {
-    /// Remembers the multi-key commands of a batch that has `bytes` and is not merged yet.
+    /// Remembers the multi-key commands of a received batch, whose size is `bytes`. Call this
+    /// before the batch is merged.
     pub(crate) fn note_atomic_batch(
         &mut self,
         view: &MembershipView,
@@ -20,15 +22,21 @@ impl BatchLogs {
         if let Some(ties) = ties {
             self.note_atomic_write(view, &within(), &ties, deltas, bytes);
         } else if deltas.len() > TIED_MAX {
-            // The batch may have such commands although it has no ties.
+            // A batch that ties more than `TIED_MAX` keys is sent without ties. So any keys of a
+            // batch of this size may belong together.
             let keys = deltas.iter().map(ReceivedState::key);
             self.recent_merges.note(&within(), keys.collect());
         }
     }
 
-    /// Remembers the tied states of a frame that has `bytes`. The states are needed if this node
-    /// writes to one of the keys before all members have the rest. The names are needed when peers
-    /// pull one of the keys. `within` is the upper bound of the states, which are not merged yet.
+    /// Remembers the states that the `ties` of a received frame name. `bytes` is the size of the
+    /// frame, and `within` is the upper bound of its states. Call this before the states are
+    /// merged.
+    ///
+    /// - The names of the keys are kept for a peer that pulls one of them, and then needs the
+    ///   others.
+    /// - The states are kept in case this node writes to one of the keys. A peer may then get that
+    ///   write before the rest of the command, and ask this node for the rest.
     pub(crate) fn note_atomic_write(
         &mut self,
         view: &MembershipView,
@@ -40,7 +48,7 @@ impl BatchLogs {
         let tied = ties.select(states);
         let keys = tied.clone().map(|(state, _)| state.key());
         self.recent_merges.note(within, keys.collect());
-        // Only a third node can see half of a command.
+        // With two nodes, the only peer has sent the command itself, and so has all of it.
         let nodes = count_keepers(view);
         if nodes > 2
             && view.others().nth(1).is_some()
@@ -53,7 +61,8 @@ impl BatchLogs {
                 is_new: true,
             };
             let tied = tied.map(to_tied).collect();
-            // Only this node has waited for the needs of an answer.
+            // `needs` names the batches that a frame had to wait for. Every receiver of a batch has
+            // waited for them, but an answer in a round went to this node alone.
             let follows =
                 if ties.are_of(OF_ANSWER) { VersionVector::new() } else { ties.needs.clone() };
             self.outbound.note_atomic_write(within.clone(), follows, tied, bytes, nodes);
@@ -61,8 +70,9 @@ impl BatchLogs {
     }
 }
 
-/// The number of nodes that can forward a state of this node's group. It includes nodes that have
-/// been removed, which may have done so before.
+/// The number of nodes that can forward a state of this node's group: the nodes of the group, or
+/// all nodes while slots are moving. Former members count, because they may have forwarded the
+/// state before their membership ended.
 fn count_keepers(view: &MembershipView) -> usize {
     if view.slot_map().is_moving() { view.count_known() } else { view.count_known_in_my_group() }
 }

@@ -41,7 +41,8 @@ impl BatchLogs {
         }
     }
 
-    /// The batch of this node up to which a peer has all that it needs, at least in memory.
+    /// The number of this node's last batch up to which a peer lacks nothing, at least in memory. A
+    /// batch that has no keys for the peer's group counts as received.
     pub(crate) fn lacks_none_upto(
         &self,
         cluster: Cluster<'_>,

@@ -72,7 +72,8 @@ impl BatchLogs {
         }
     }
 
-    /// Adds a batch without keys to the batch log, whose number stands for this moment.
+    /// Appends a batch without keys to the batch log. A node that reports this batch shows that its
+    /// report is from after this moment.
     pub(crate) fn append_empty_batch(
         &mut self,
         cluster: Cluster<'_>,
@@ -86,7 +87,8 @@ impl BatchLogs {
         self.record_batches(cluster, &[frame]);
     }
 
-    /// Publishes how much memory only waits for the disk or for peers.
+    /// Publishes the memory of the buffers that wait for the disk, and of the batches that are kept
+    /// for peers.
     pub(crate) fn report_buffers(&self) {
         self.progress.set_buffer_bytes(self.outbound.buffer_bytes() + self.journal_bytes());
         self.progress.set_window_bytes(self.outbound.batch_log().bytes());
@@ -115,8 +117,9 @@ impl BatchLogs {
         }
     }
 
-    /// Drops the batches that all members have, and the oldest ones beyond the window. The members
-    /// that are `fenced_off` get no batches.
+    /// Drops the batches that all members have. If the rest exceeds the *window*, the memory
+    /// allowed for batches, this also drops the oldest ones. No batch is kept for the members that
+    /// are `fenced_off`, which are the absent members of the active fence.
     pub(crate) fn trim(
         &mut self,
         cluster: Cluster<'_>,

@@ -42,7 +42,8 @@ impl BatchLogs {
         self.journal.as_ref().is_some_and(Journal::is_whole)
     }
 
-    /// The last drain whose records are on disk, as far as this node keeps any.
+    /// The last drain whose records are on disk. It is `u64::MAX` on a node that keeps nothing on
+    /// disk, so that nothing waits for the disk there.
     pub(crate) fn stored_drain(&self) -> u64 {
         if self.journal.is_some() { self.progress.logged() } else { u64::MAX }
     }
@@ -58,7 +59,8 @@ impl BatchLogs {
         self.journal.iter_mut().for_each(|it| it.awaited_drain = self.progress.ticket());
     }
 
-    /// Makes all that this node has now durable. Without a log that takes a snapshot.
+    /// Asks the disk thread to make all that this node has now durable. A node without a complete
+    /// log takes a snapshot for that.
     pub(crate) fn persist_all(&mut self) {
         self.sync();
         self.journal.iter_mut().for_each(|it| it.awaits_snapshot = !it.is_whole());
@@ -85,7 +87,8 @@ impl BatchLogs {
         self.journal.as_ref().is_none_or(|journal| journal.is_announced(me, incarnation))
     }
 
-    /// The members that a crash would put behind a fence again.
+    /// The absent members of the fences that the log has. If such a fence has ended since, a crash
+    /// would bring it back, so no data may be exchanged with these members.
     pub(crate) fn fenced_off(&self) -> impl Iterator<Item = NodeId> {
         self.journal.iter().flat_map(Journal::fenced_off)
     }

@@ -1,10 +1,17 @@
-//! What this node has of all batch logs: its own batches, the versions of everybody's, and the
-//! journal that takes them to the disk.
+//! This node's own batches, its version vectors, and the journal that takes both to the disk.
 //!
-//! Drained writes are in no version vector until their batch is closed, just like undrained ones.
-//! But they no longer follow the store: they lack what is merged or dropped later. So the open
-//! batch is closed before a version report (R2), before a record group, before another batch, and
-//! before the keys that other groups get are chosen again.
+//! A *batch log* is the numbered sequence of the batches of one replica. Two version vectors say
+//! how much this node has of each batch log. `holds` names the batches that it certainly has.
+//! `may`, the *upper bound*, names the last batch of which it may have anything.
+//!
+//! A *drain* copies the changed keys from the store into the *open batch*. No version vector covers
+//! these writes until that batch is closed. The copies also miss whatever the store merges or drops
+//! after the drain. So the open batch is closed before each of these:
+//!
+//! - A version report is sent (R2).
+//! - A record group goes to the disk.
+//! - Another batch is appended.
+//! - The slot map changes, which decides the keys that other groups get.
 
 mod atomic_writes;
 mod confirmed;
@@ -35,14 +42,17 @@ pub struct BatchLogs {
     /// Which writes peers and disk have confirmed. Other threads read it without the engine's lock.
     pub(crate) progress: Arc<DrainProgress>,
     pub(crate) recent_merges: RecentMerges,
-    /// The drain that has to be on disk before this node lets a hand-over of slots end. A restart
-    /// would otherwise bring back a slot map by which the old group serves.
+    /// The drain that has to be on disk before this node lets a hand-over of slots end. Otherwise a
+    /// restart could bring back the earlier slot map, in which the old group still serves the
+    /// slots.
     pub(crate) hand_over_drain: u64,
-    /// Whether a payload of DUMP says that the next batch has all writes of the running script.
+    /// Whether a running script has called DUMP, whose payload promises that the next batch has all
+    /// writes of the script. If so, nothing is drained until the script has ended.
     is_next_batch_named: bool,
 }
 
-/// The writer of this node's batches, and their readers.
+/// This node's identity, its membership view and its peers: who writes this node's batches, and who
+/// receives them.
 #[derive(Clone, Copy)]
 pub(crate) struct Cluster<'a> {
     pub(crate) identity: &'a ReplicaIdentity,
@@ -61,17 +71,17 @@ impl<'a> Cluster<'a> {
 /// A change of the [`BatchLogs`] that a part of the engine asks for.
 #[derive(Debug)]
 pub(crate) enum LogEffect {
-    /// Sends a node that joins later none of the batches so far (R4).
+    /// Keeps all batches so far from the nodes that join later. Those fetch states instead (R4).
     WithholdBatches,
     /// Makes all that this node has now durable.
     PersistAll,
-    /// Takes back what the journal has recorded as causally stable.
+    /// Withdraws the journal's claims that expired key generations are causally stable.
     WithdrawStable,
     /// Records a step of the garbage collector, and its time.
     Collected(CollectorStep, UnixMs),
-    /// Counts a batch log that has ended as held up to this batch.
+    /// Raises `holds` of an ended batch log to this batch, past a gap that no member can fill.
     CloseGap(Replica, u64),
-    /// Forgets where the connections of all writers but these have stopped.
+    /// Discards the record of which batches have arrived, for all writers except these.
     DiscardInboundBesides(Vec<Replica>),
 }
 
@@ -100,8 +110,9 @@ impl BatchLogs {
         self.outbound.batch_log().last()
     }
 
-    /// Returns an upper bound of the store's state that also covers undrained writes. Those of the
-    /// running script will all be in the next batch, which waits for the script's end.
+    /// Returns this node's upper bound (`may`), raised to its next batch so that it also covers
+    /// undrained writes. That batch is put off until the running script has ended, so it will have
+    /// all of the script's writes.
     pub(crate) fn name_next_batch(&mut self, me: Replica) -> VersionVector {
         let mut may = self.versions.may().clone();
         vector::raise(&mut may, me, self.last_batch() + 1);

@@ -28,8 +28,8 @@ impl BatchLogs {
         self.recent_merges.discard_confirmed(|within| reports.all_hold(within));
     }
 
-    /// Sends a peer the answer in one of its rounds, after all of this node's batches. If the
-    /// answer has states, the store has just been drained.
+    /// Queues the answer to a question in a peer's anti-entropy round, after all of this node's
+    /// batches. If the answer has states, the caller must have drained the store just before.
     pub(crate) fn send_answer(
         &mut self,
         peer: &mut PeerState,
@@ -49,7 +49,8 @@ impl BatchLogs {
         ending.into_iter().for_each(|ending| peer.send_after(last, frame(ending)));
     }
 
-    /// Merges and logs the writes that an earlier release has stored beside the keys.
+    /// Merges and logs the writes that a node of 0.5.0 or earlier has stored in its `ReplicaState`
+    /// only, and not in its log.
     pub(crate) fn merge_stored_writes(
         &mut self,
         keyspace: &Keyspace,

@@ -20,8 +20,8 @@ impl ReplicationEngine {
         was_member
     }
 
-    /// Begins or continues CLUSTER LEAVE, which then lasts `for_ms`. Returns what this node has yet
-    /// to hand over, if anything.
+    /// Begins CLUSTER LEAVE, or extends it. Unless this node shuts down within `for_ms`, it stays a
+    /// member. Returns what the node has yet to hand over, if anything.
     ///
     /// # Errors
     /// The node's group would lose its keys or its majority. Nothing has changed.
@@ -45,8 +45,8 @@ impl ReplicationEngine {
         ))
     }
 
-    /// Calls [`ReplicationEngine::leave`] at a shutdown, if this node was prepared for that and
-    /// nothing depends on it any more.
+    /// Ends this node's membership at a shutdown, by [`ReplicationEngine::leave`]. That happens
+    /// only if CLUSTER LEAVE is in progress, and the node has handed over its data and its role.
     pub fn leave_if_prepared(&mut self, keyspace: &Keyspace, now: Now) {
         if !self.leadership.is_leaving() {
             return;
@@ -77,7 +77,8 @@ impl ReplicationEngine {
         self.drain(keyspace, now);
         let effects = self.membership.leave(now);
         self.carry_out(effects);
-        // The peers keep only those stored fences that this node's last report names.
+        // When a member leaves, its peers give up each stored fence unless the member's last report
+        // shows that it has met none of the absent members. So a fresh report goes first.
         let report = ControlMessage::VersionReport(Box::new(self.version_report()));
         self.peers.send_to_all_after(self.logs.last_batch(), &report.to_frame());
         self.peers.send_to_all_after(self.logs.last_batch(), &ControlMessage::Leaving.to_frame());
@@ -108,8 +109,9 @@ impl ReplicationEngine {
         now: Now,
         read: impl FnOnce() -> Option<Key>,
     ) -> Option<Payload> {
-        // `holds` is taken before the state is read, so the state has all of it. `may` is taken
-        // after everything in the state was drained, so the state has nothing beyond it.
+        // The payload has two version vectors. `holds` names the batches that the state certainly
+        // includes, so it is copied before the key is read. `may` names all batches that the state
+        // can include, so it is copied after the key's latest writes were drained into a batch.
         let holds = self.logs.versions.holds().clone();
         let state = read()?;
         self.drain(keyspace, now);
@@ -117,8 +119,10 @@ impl ReplicationEngine {
         Some(Payload { read_ms: now.wall_ms, origin, state })
     }
 
-    /// Builds the DUMP payload of a key that a transaction or script holds. Its writes must not be
-    /// drained before it ends, so the upper bound names the next batch.
+    /// Builds the DUMP payload of a key that a transaction or script has locked.
+    ///
+    /// The writes of that transaction or script must not be drained before it ends, so they are in
+    /// no batch yet. The payload's upper bound (`may`) therefore includes the next batch.
     pub fn dump_held(&mut self, keyspace: &Keyspace, state: Key, now: Now) -> Payload {
         self.logs.close_batch(self.membership.cluster(&self.peers));
         let may = match keyspace.has_dirty() {

@@ -10,7 +10,7 @@ use crate::wire::message::ControlMessage;
 use crate::wire::{EncodedFrame, Greeting, Packet, PeerRefusal, Resume, Tunnel};
 use headcount_base::{NodeId, is_planted};
 
-/// After a connection that has lasted this long, the next dial needs no pause.
+/// If a connection closes after it has lasted this long, the peer may be dialled again at once.
 const STEADY_MS: u64 = 1_000;
 
 /// How an accepted connection has reached this node.
@@ -81,7 +81,8 @@ impl ReplicationEngine {
         self.meet_peer(&peer, now);
         self.garbage.note_visit(peer.node, facts!(self), now);
         self.logs.journal.iter_mut().for_each(Journal::note_admitted);
-        // The notice goes first, because the peer refuses a node whose view arrives without one.
+        // The notice goes first. A peer takes a view without a notice before it for that of a
+        // release before 0.5.0, and refuses this node.
         let (notice, view) = (self.leadership.notices.to_frame(now), self.membership.view());
         let slot_map = self.moves.division().map(|_| Packet::SlotMap(view.slot_map().clone()));
         let first = [notice, ControlMessage::View(view.entries().to_vec()).to_frame()];
@@ -114,7 +115,8 @@ impl ReplicationEngine {
         }
         if let Err(refusal) = self.check_peer(&peer, now) {
             if let PeerRefusal::Verdict(verdict) = &refusal {
-                // A node that gives up its data must not offer to keep that of another one.
+                // The dialler may give up its data because of this verdict, and rely on this node's
+                // copy. So a node that is giving up its own data must send no verdict.
                 if self.membership.is_giving_up() {
                     return Err(PeerRefusal::NotReady);
                 }
@@ -145,7 +147,7 @@ impl ReplicationEngine {
         match refusal {
             None => self.peers.note_unreachable(address),
             Some(PeerRefusal::Myself) => self.peers.remove_address(address),
-            // The peers run, so this node need not serve its old data.
+            // The peer is running and will admit this node later, so clients keep waiting.
             Some(PeerRefusal::OnProbation) => self.catching_up.wait_longer(now),
             Some(PeerRefusal::NotReady | PeerRefusal::Superseded) if self.catching_up.is_new() => {
                 self.catching_up.wait_longer(now);
@@ -163,7 +165,8 @@ impl ReplicationEngine {
             |(_, peer): &(NodeId, &PeerState)| peer.has_used(connection, STEADY_MS, now);
         let steady = self.peers.of_connection(connection).filter(was_steady).map(|(node, _)| node);
         self.peers.closed(connection, now, &mut self.rng);
-        // The dial shows whether a primary was killed.
+        // A killed process refuses the dial. So dialling at once detects the end of a primary
+        // without waiting for a timeout.
         if let Some(node) = steady.filter(|_| self.leadership.wants_primary()) {
             self.peers.dial_now(node, now.mono_ms);
         }
@@ -203,8 +206,9 @@ impl ReplicationEngine {
         self.catching_up.note_contact();
     }
 
-    /// Ends all fences that lack a node. Returns whether data may be exchanged with that node now,
-    /// because no crash can bring one of those fences back.
+    /// Ends every fence in which `node` is an absent member, and returns whether data may be
+    /// exchanged with `node` now. The result is false until the end of those fences is on disk,
+    /// because a crash would otherwise bring them back.
     #[inline]
     pub(super) fn may_meet(&mut self, node: NodeId) -> bool {
         let effects = self.garbage.end_fences_without(node);

@@ -19,8 +19,8 @@ use std::ops::DerefMut;
 /// The start with stored data.
 impl ReplicationEngine {
     /// Creates the engine of a node whose store has the data that `state` describes. The node keeps
-    /// its incarnation. It writes in the epoch of `settings`, or reuses an earlier epoch of which
-    /// no other node has more.
+    /// its incarnation. It reuses an earlier epoch if no other node has more batches of that epoch.
+    /// Otherwise it writes in the fresh epoch that `settings` name.
     pub fn restore(
         settings: ReplicationSettings,
         mut state: ReplicaState,
@@ -52,8 +52,7 @@ impl ReplicationEngine {
     /// is written or connected. All handles stay valid.
     ///
     /// # Errors
-    /// According to the settings, this node has had a later incarnation since, or is in another
-    /// group.
+    /// The settings name a later incarnation of this node than `state` does, or another group.
     pub fn resume(
         &mut self,
         keyspace: &Keyspace,
@@ -91,7 +90,8 @@ impl ReplicationEngine {
 
         keyspace.observe(first_stamp(reserved, now.wall_ms));
         self.logs.merge_stored_writes(keyspace, unlogged, now);
-        // The first write may come before the first drain.
+        // A node that can have no peer needs no tombstones. Each drain tells the store so, but the
+        // first write may come before the first drain.
         if self.membership.has_no_peer_ever() {
             keyspace.note_unshared();
         }
@@ -164,7 +164,10 @@ impl ReplicationEngine {
 
     /// Drains the store into the open batch, and copies that batch and the journal's records to the
     /// redo file. Returns whether all writes, except those of a running script, now survive the end
-    /// of the process. The caller has passed each record group to [`RecordGroup::close_in`].
+    /// of the process.
+    ///
+    /// The caller must have passed each record group that it has taken to
+    /// [`RecordGroup::close_in`].
     #[must_use]
     pub fn write_redo<M: DerefMut<Target = [u8]>>(
         &mut self,
@@ -188,7 +191,8 @@ impl ReplicationEngine {
         is_kept && (is_whole || keyspace.is_drained_beside_script())
     }
 
-    /// Whether peers are waiting for records of this node to become durable.
+    /// Whether the disk thread should sync now, because a peer, a connection or a step of this node
+    /// waits for records to become durable.
     pub fn wants_sync(&self) -> bool {
         let (identity, logs) = (self.membership.identity(), &self.logs);
         identity.is_open() && !logs.is_announced(identity)
@@ -197,7 +201,8 @@ impl ReplicationEngine {
             || logs.last_batch() > logs.last_sendable(identity)
                 && self.peers.outgoing_ids().next().is_some()
             || self.leadership.awaits_disk(logs.stored_drain())
-            // The log still has a fence that has ended.
+            // A fence has ended, but the log does not say so yet. Its absent members are refused
+            // until it does.
             || logs.fenced_off().any(|node| !self.garbage.stored_fences().lacks(node))
             || self.membership.wants_files_aside()
             || self.peers.outgoing_ids().any(|(node, _)| !logs.may_send_to(node))
@@ -212,7 +217,7 @@ impl ReplicationEngine {
         {
             logs.versions.persisted(holds);
         }
-        // These nodes were refused until the end of their fence was durable.
+        // These members were absent in a fence, and were refused until its end was durable.
         for node in fenced_off.into_iter().filter(|it| logs.fenced_off().all(|still| still != *it))
         {
             self.peers.dial_now(node, self.ticks.last_ms());
@@ -223,9 +228,13 @@ impl ReplicationEngine {
         self.ticks.wake_soon();
     }
 
-    /// Switches an in-memory node to persistence from this time on, beginning with the next
-    /// snapshot. The node goes on reporting all that it has confirmed, because peers may have
-    /// dropped tombstones on that basis. `None` switches back, because the disk cannot be written.
+    /// With `Some`, makes an in-memory node persistent from the time `from_ms` on. Its data reaches
+    /// the disk with the next snapshot. With `None`, makes the node an in-memory one again, because
+    /// the disk cannot be written.
+    ///
+    /// A persistent node normally reports only what is on disk. After the switch, this node still
+    /// reports all that it has confirmed before, because peers may have dropped tombstones on that
+    /// basis.
     pub fn switch_journal(&mut self, from_ms: Option<UnixMs>) {
         self.membership.set_survives(from_ms.is_some());
         let Some(from_ms) = from_ms else { return self.logs.journal = None };
@@ -237,16 +246,19 @@ impl ReplicationEngine {
 
 /// Snapshots.
 impl ReplicationEngine {
-    /// Whether a node without a log should take a snapshot, because much garbage, a fence or a node
-    /// that leaves waits for one. Less than `min_bytes` of new garbage is not worth it while
-    /// memory lasts.
+    /// Whether a node without a log should take a snapshot now. Such a node confirms only what its
+    /// last snapshot has, so each of these may be waiting for one:
+    ///
+    /// - A fence that is being built.
+    /// - A peer that is leaving the cluster.
+    /// - Much garbage. Less than `min_bytes` of new garbage counts only if memory is running out.
     pub fn needs_snapshot(&mut self, keyspace: &Keyspace, min_bytes: u64) -> bool {
         self.logs.journal.as_ref().is_some_and(|journal| journal.awaits_snapshot)
             || self.garbage.needs_snapshot(keyspace, min_bytes, facts!(self))
     }
 
-    /// Prepares for a snapshot: the journal records the states of keys, and no tombstones are
-    /// dropped. Call this before [`ReplicationEngine::take_record_group`].
+    /// Prepares for a snapshot. Until the snapshot ends, the journal records the states of keys,
+    /// and no tombstones are dropped. Call this before [`ReplicationEngine::take_record_group`].
     pub fn begin_snapshot(&mut self) {
         self.garbage.set_snapshot_running(true);
         self.logs.journal.iter_mut().for_each(Journal::begin_snapshot);

@@ -12,12 +12,14 @@ use crate::outbound::is_round_cheaper;
 use crate::wire::{Packet, Service};
 use headcount_store::{DrainExtent, Keyspace};
 
-/// A smaller window, as under a low `maxmemory`, could drop batches that wait for a bundle.
+/// Batches for other regions are bundled only if the *window*, the memory for batches that peers
+/// lack, has at least this size. A smaller window, as under a low `maxmemory`, could drop a batch
+/// while it waits for its bundle.
 const BUNDLING_WINDOW_BYTES: usize = 64 << 10;
 
 impl ReplicationEngine {
-    /// Drains local writes now, unless the journal is full. Beside a script, that leaves out the
-    /// shards which the script holds.
+    /// Drains local writes now, unless the journal is full. If `extent` says that a script is
+    /// running, the drain leaves out the shards that the script has locked.
     pub fn flush(&mut self, keyspace: &Keyspace, extent: DrainExtent, now: Now) {
         match self.logs.can_drain(extent) {
             true => self.drain_upto(keyspace, extent, now),
@@ -38,8 +40,8 @@ impl ReplicationEngine {
         }
         let drain = self.logs.drain(cluster, (keyspace, extent), self.moves.division(), now);
 
-        // Batches for other regions wait for their bundle. Those with a limit do not, because
-        // limits overrun by what is on its way.
+        // Batches for other regions normally wait, and are sent as one bundle. A batch that takes
+        // from a limit does not wait: the limit can be exceeded by as much as peers have not seen.
         let window_bytes = window_bytes(settings, keyspace.memory.get());
         let are_urgent = self.logs.outbound.take_has_limits()
             || self.leadership.own_service() == Service::Ending
@@ -48,10 +50,11 @@ impl ReplicationEngine {
         let batch_log = self.logs.outbound.batch_log();
         self.ticks.wake_by(self.peers.release_bundles(batch_log, is_in_my_group, are_urgent, now));
 
-        // Beside a script dirty keys may be left, so clients have to wait for the next drain.
+        // A drain beside a script may leave dirty keys, so it does not count as finished. Clients
+        // that wait for their writes need the next whole drain.
         if extent == DrainExtent::Whole {
-            // The new batches contain the backup payloads that RESTORE has merged, so the upper
-            // bound has to cover these.
+            // The new batches contain the states that RESTORE has merged from backups. These states
+            // include writes of other replicas, which this node's upper bound (`may`) has to cover.
             let mut merged = self.garbage.record().take_merged();
             merged.retain(|batch_log, _| *batch_log != self.membership.identity().replica());
             self.logs.versions.expect(&merged);
@@ -64,8 +67,8 @@ impl ReplicationEngine {
         }
     }
 
-    /// Drains this tick's writes, asks for the confirmations that clients wait for, and goes on
-    /// with the batches and rounds of peers that have had to wait.
+    /// Drains this tick's writes, and asks the peers for the confirmations that clients wait for.
+    /// Then continues with the received frames and anti-entropy rounds that were put off.
     pub(super) fn exchange_batches(&mut self, keyspace: &Keyspace, now: Now) {
         let facts = facts!(self);
         let data_age_ms = || self.catching_up.data_age_ms(facts, now);
@@ -79,7 +82,8 @@ impl ReplicationEngine {
         self.garbage.give_up_fences_for_backup(now);
         self.garbage.continue_flush(keyspace, facts!(self), now);
 
-        // A client that begins to wait later may have written after the drain.
+        // The flags are taken before the drain. A client that sets one later may have written after
+        // the drain, so its flag has to stay for the next tick.
         let can_drain = !self.logs.is_under_back_pressure();
         let are_disks_awaited = can_drain && self.logs.progress.take_disks_awaited();
         let is_awaited = can_drain && self.logs.progress.take_awaited();
@@ -102,7 +106,8 @@ impl ReplicationEngine {
             if are_disks_awaited && is_in_my_group {
                 peer.send_after(batch_log.last(), Packet::DiskRequest(()).to_frame());
             }
-            // A peer pulls what would take long to reach it in batches, if that costs much less.
+            // If a peer's backlog would take long to send and an anti-entropy round costs much
+            // less, the backlog is skipped. The peer then notices the gap, and runs a round.
             let is_cheaper = |first| {
                 is_in_my_group
                     && is_round_cheaper((batch_log, first), keyspace, page, &mut self.rng)
@@ -117,7 +122,7 @@ impl ReplicationEngine {
     }
 
     /// Lists up to `budget` tombstones of the GC cycle that is being closed. Once all are listed,
-    /// this drains them and closes the GC cycle.
+    /// this drains the store, so that every listed deletion is in a batch, and closes the GC cycle.
     pub(super) fn close_gc_cycle(&mut self, keyspace: &Keyspace, budget: usize, now: Now) {
         let Some(listed) = self.garbage.list_some(keyspace, budget, facts!(self), now) else {
             return;

@@ -1,4 +1,8 @@
-//! Takes the frames of peers in their order, and merges those with states.
+//! Handles the frames of each peer in the order of their arrival, and merges the states of keys
+//! that they carry.
+//!
+//! A frame may depend on a multi-key command of a third node that has not arrived yet. That frame
+//! and the frames after it are then *held* until the command arrives.
 
 use super::ReplicationEngine;
 use crate::caller::{Affected, ConnectionId, InputFault, Now};
@@ -12,9 +16,10 @@ use crate::wire::{OF_ANSWER, Packet, PeerFrame, Ties, VersionVector, batch};
 use headcount_base::{NodeId, Replica, Stamp};
 use headcount_store::Keyspace;
 
-/// The size up to which the acknowledgement of a batch may wait longer.
+/// A batch of up to this size may be acknowledged after a longer delay, which saves traffic.
 const LIGHT_BATCH_BYTES: usize = 512;
-/// The number of deltas up to which a batch is decoded at once, which takes 300 bytes for each.
+/// A batch with up to this many deltas is decoded in one piece, which takes 300 bytes for each
+/// delta. A longer batch is decoded in several pieces.
 const DECODED_MAX: u32 = 50_000;
 /// Approximate size of the held frames that are merged in one step.
 const STEP_BYTES: usize = 128 << 10;
@@ -47,8 +52,8 @@ impl ReplicationEngine {
         Ok(Affected::AllPeers)
     }
 
-    /// Handles a frame while a script runs, if it concerns neither keys nor any earlier frame.
-    /// Returns false if the frame has to wait for the end of the script.
+    /// Handles a frame while a script runs, provided that the frame needs no keys and may overtake
+    /// the frames before it. Returns false if the frame has to wait for the end of the script.
     ///
     /// # Errors
     /// The connection was superseded.
@@ -136,7 +141,9 @@ impl ReplicationEngine {
         Ok(affected)
     }
 
-    /// Handles some of the held frames whose wait is over, and asks for commands that do not come.
+    /// Handles the held frames that need not wait any longer, up to about `STEP_BYTES` of them. If
+    /// frames wait for multi-key commands that do not arrive, this asks their sender for those
+    /// commands.
     pub(super) fn release_frames(&mut self, keyspace: &Keyspace, now: Now) {
         let (mut bytes, mut before) = (0, None);
         // The frames of one peer may be what those of another wait for.
@@ -176,7 +183,7 @@ impl ReplicationEngine {
         let is_light = ties.is_none() && bytes <= LIGHT_BATCH_BYTES;
         let (mut merged, within) = (MergedFrame::default(), || [(sender, head.seq)].into());
         if ties.is_none() && head.deltas > DECODED_MAX {
-            // A long batch is decoded twice, so that nothing of an invalid one is merged.
+            // A long batch is decoded twice: first to check all of it, and then to merge it.
             let mut survey = Survey::default();
             states.read_in_pieces(|piece| survey = survey.with(keyspace, piece))?;
             self.accept_states(keyspace, node, (survey, head.stamp), now)?;
@@ -188,7 +195,7 @@ impl ReplicationEngine {
             let survey = Survey::default().with(keyspace, &deltas);
             self.accept_states(keyspace, node, (survey, head.stamp), now)?;
             self.merger.delay_if_planted(&mut deltas);
-            // This node's upper bound has to cover forwarded states before they enter the store.
+            // The batch may forward other nodes' states. `may` has to cover them before the merge.
             ties.iter().for_each(|ties| self.logs.versions.expect(&ties.may));
             let view = self.membership.view();
             self.logs.note_atomic_batch(view, (sender, head.seq), ties, &deltas, bytes);
@@ -226,7 +233,7 @@ impl ReplicationEngine {
         let (head, states) = batch::read_answer(payload)?;
         let survey = Survey::default().with(keyspace, &states);
         self.accept_states(keyspace, node, (survey, Stamp::NEVER), now)?;
-        // The upper bound has to cover these states before any of them is in the store.
+        // This node's upper bound (`may`) has to cover these states before any is in the store.
         self.logs.versions.expect(&head.may);
         let ties = self.peers.get_mut(&node).and_then(|peer| peer.take_ties(OF_ANSWER));
         let ties = ties.unwrap_or_else(|| Ties::all(head.states));
@@ -250,8 +257,9 @@ impl ReplicationEngine {
         Ok(())
     }
 
-    /// Checks the survey of a frame's states and the stamp of the frame itself, so that no state is
-    /// merged if one is invalid. Advances this node's stamps past those of valid states.
+    /// Checks a frame before any of its states is merged. `survey` summarises the states, and
+    /// `stamp` is the frame's own stamp. If the frame is valid, this advances the node's stamps
+    /// past those of the states.
     fn accept_states(
         &mut self,
         keyspace: &Keyspace,
@@ -277,7 +285,8 @@ impl ReplicationEngine {
         may: impl FnOnce() -> VersionVector,
         now: Now,
     ) {
-        // Recording that ONCE has run a command twice is a write, and so needs an epoch.
+        // The merge may show that ONCE has run a command twice. Recording that is a write, so it
+        // has to wait until this node has chosen its epoch.
         if !self.membership.identity().is_asking() {
             keyspace.retries().record_repeats(now.wall_ms.get());
         }

@@ -1,5 +1,5 @@
-//! Keys that are too large for one frame, whose limit is small in these tests, reach peers and
-//! snapshots.
+//! Tests that a key which is too large for one frame reaches peers and snapshots. The size limit of
+//! a frame is small in these tests.
 
 use crate::caller::Now;
 use crate::engine::{Arrival, ReplicationEngine};

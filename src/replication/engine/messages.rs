@@ -36,8 +36,8 @@ impl ReplicationEngine {
                 self.receive_report(node, *report, now);
                 return Affected::Sender;
             }
-            // The handshake is the same in all releases. Only from 0.5.0 on does a notice that this
-            // node can read precede the view.
+            // Releases from 0.5.0 on send a notice before their view. A view without one therefore
+            // reveals an older release, which the handshake does not.
             ControlMessage::View(_) if !peer.has_sent_notice() => {
                 self.peers.refuse_as_too_old(node)
             }
@@ -79,7 +79,8 @@ impl ReplicationEngine {
             let own = report.holds.iter().filter(|(batch_log, _)| batch_log.node_id() == node);
             own.for_each(|(batch_log, seq)| peer.sync.note_gap(*batch_log, *seq));
         }
-        // The report also follows the batches that are not durable yet.
+        // `holds` names only the peer's durable batches. `may` also names its later ones, which
+        // were sent before this report, too. If the last of them has not arrived, there is a gap.
         if let Some((batch_log, last)) =
             peer.replica().and_then(|it| Some((it, report.may.get(&it)?)))
             && versions.delivered(batch_log).max(versions.held(batch_log)) < *last
@@ -88,8 +89,10 @@ impl ReplicationEngine {
         }
         let (view, collected) = (self.membership.view(), report.collected.clone());
         let own = (self.membership.identity().replica(), versions.holds());
-        // After its first report under this view, the member collects only with this node's
-        // consent. But this node has no record of what was collected in slots that its group gets.
+        // This node learns from a member's first report under this view what the member has
+        // collected. After that report, the member collects only what this node has confirmed.
+        // Later reports matter only while slots move to this node's group, because this node has no
+        // record of what was collected in those slots.
         if peer.reported(report, view.hash(), own, now) || view.may_give_slots(node) {
             self.garbage.record().learn(&collected);
         }
@@ -127,7 +130,7 @@ impl ReplicationEngine {
             Packet::Ties(ties) => self.peers.note_ties(node, ties, &self.logs.versions),
             Packet::SlotMap(slot_map) => self.learn_slot_map(keyspace, &slot_map),
             Packet::AckRequest(()) => {
-                // Another group needs more than an acknowledgement only for a step of a move.
+                // A peer of another group needs a version report only during a step of a move.
                 let needs_report = is_in_my_group || self.moves.is_in_step();
                 peer.note_ack_request(|log| self.logs.versions.delivered(log), needs_report);
                 self.ticks.wake_now(now);

@@ -2,7 +2,7 @@
 //!
 //! Four *parts* own the state and the rules: [`Membership`], [`CatchingUp`], [`Garbage`] and
 //! [`Leadership`]. A part reads [`Facts`], changes its own state, and returns [`Effects`]. No part
-//! calls another. The engine decides nothing. It calls the parts in the order of
+//! calls another. The engine connects them: it calls the parts in the order of
 //! [`ReplicationEngine::tick`], hands them what arrives, and carries out their effects on the
 //! [`PeerTable`] and the [`BatchLogs`].
 //!
@@ -34,7 +34,8 @@ macro_rules! facts {
     };
 }
 
-/// Borrows where an engine merges states, so that its merger can be changed meanwhile.
+/// Borrows the fields of an engine that a merge needs, one by one, so that the engine's `merger`
+/// can be borrowed mutably at the same time.
 macro_rules! target {
     ($engine:expr, $keyspace:expr, $now:expr) => {
         $crate::merging::MergeTarget {
@@ -184,7 +185,8 @@ impl ReplicationEngine {
         self.ticks.due_ms(self.peers.wants_tick).min(self.leadership.urgent_ms())
     }
 
-    /// Carries out the effects of a part, and those of other parts that follow from them.
+    /// Carries out the effects of a part, in their order. Some effects call another part, whose
+    /// effects are then carried out at once.
     fn carry_out(&mut self, effects: Effects) {
         for effect in effects.0 {
             let view = self.membership.view();

@@ -72,8 +72,8 @@ impl ReplicationEngine {
     }
 }
 
-/// Drops up to `limit` keys of slots that have moved away. Returns true, and records the drop, once
-/// no key is left.
+/// Drops up to `limit` keys of slots that have moved away, from `cursor` on. Once no key is left,
+/// this records the drop in the journal and returns true.
 fn drop_some(
     keyspace: &Keyspace,
     slots: &SlotSet,
@@ -83,7 +83,7 @@ fn drop_some(
 ) -> bool {
     let had_keys = keyspace.digests().has_keys_in(slots);
     let next = keyspace.slot_dropper().drop_some_slots(slots, cursor, limit);
-    // A key may have been written in an earlier shard meanwhile.
+    // A key may have been written to a shard that the scan had passed. The scan then begins again.
     if let Some(next) = next.or_else(|| keyspace.digests().has_keys_in(slots).then_some(0)) {
         moves.note_dropped_some(next);
         return false;

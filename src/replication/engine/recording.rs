@@ -10,7 +10,8 @@ use crate::wire::{PollAnswer, RecorderMessage, Service, VersionVector, vector};
 use headcount_base::{NodeId, UnixMs};
 use headcount_store::Keyspace;
 
-/// Clocks are not measured more exactly than this, whatever `cluster-clock-warning` says.
+/// The recorder allows clocks to differ by at least this much, whatever `cluster-clock-warning`
+/// says, because their offsets are not measured more exactly.
 const CLOCK_SLACK_MS_MIN: u64 = 100;
 
 impl ReplicationEngine {
@@ -41,7 +42,8 @@ impl ReplicationEngine {
                 }
             };
             for (message, node) in std::iter::repeat_n(message, nodes.len()).zip(nodes) {
-                // A feed may have moved to this group while events waited for it.
+                // This node may be a recipient itself: the key of a feed may have moved to this
+                // group while events for that feed were waiting.
                 match node == me {
                     true => self.receive_for_recorder(keyspace, node, message, now),
                     false => self.peers.send_to_recorder(node, message, self.logs.last_batch()),
@@ -78,8 +80,8 @@ impl ReplicationEngine {
     }
 }
 
-/// What this node holds and may have of its group's batch logs. Batch logs that have ended are left
-/// out as far as the `recorder` has reported them.
+/// This node's version vectors `holds` and `may`, reduced to the batch logs of its group. The entry
+/// of an ended batch log is left out if the node `recorder` has reported to hold as much of it.
 fn unreported_to(recorder: NodeId, facts: Facts) -> (VersionVector, VersionVector) {
     let mut held = facts.reports().of(recorder).map(|it| it.holds.clone()).unwrap_or_default();
     let ended = held.take_history();

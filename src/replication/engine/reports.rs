@@ -55,8 +55,8 @@ impl ReplicationEngine {
                 .is_none_or(|logged| vector::covers(logged, &holds)),
             "{holds:?} is reported before it is on disk"
         );
-        // With a journal, a key's generation is announced as causally stable only once that is
-        // durable.
+        // Peers drop an expired key generation once all members announce it as causally stable. So
+        // a node with a journal announces only what it would still know after a crash.
         let (stable, swept_ms) = journal.map_or(self.garbage.collector().stable(), Journal::stable);
         let (ended_fences, fences) = self.garbage.fence_report(facts.view);
         VersionReport {

@@ -11,18 +11,20 @@ use headcount_base::NodeId;
 use headcount_store::Keyspace;
 
 impl ReplicationEngine {
-    /// Ends the round with a peer if it is complete. This node then has everything that the peer
-    /// held in the slots that both keep, and may have caught up.
+    /// Ends the anti-entropy round with a peer if it is complete. In the key slots that both nodes
+    /// keep, this node then has everything that the peer had when the round began. That may be
+    /// enough for this node to begin serving clients.
     pub(super) fn review_round(&mut self, node: NodeId, now: Now) {
         if let Some(held) = self.peers.finish_round(node, now) {
             let mut counted = held.clone();
             if self.membership.view().is_in_my_group(node) {
                 self.peers.note_relayed(node);
             } else {
-                // A peer of another group gets batches without this group's keys, so only its own
-                // batch logs count.
+                // A peer of another group gets the batches of third nodes without this group's
+                // keys. So the round is complete only for the batch logs that the peer has written.
                 counted.retain(|batch_log, _| batch_log.node_id() == node);
-                // The peer may never send a batch with states, which would tell this.
+                // A batch with states normally shows that the peer's stamps are accepted again, but
+                // a peer of another group may never send one.
                 self.peers.note_accepted(node);
             }
             self.logs.versions.joined(&counted);
@@ -37,11 +39,13 @@ impl ReplicationEngine {
         self.catching_up.review(facts!(self), now);
     }
 
-    /// Computes some stale fingerprints if messages wait for them, and handles these messages once
-    /// none is left.
+    /// Continues with the messages that compare the *roots*, the digests of whole databases. Such a
+    /// message waits until the fingerprints of all changed keys are computed. Each call computes
+    /// some of them, and handles the messages once none is left.
     pub(super) fn receive_deferred_roots(&mut self, keyspace: &Keyspace, now: Now) {
         if self.garbage.collector().is_listing_much() {
-            // The round would have to finish that in one step.
+            // The round needs the complete list of garbage, and would have to finish it in one
+            // step.
             return;
         }
         for (node, connection, message) in self.peers.deferred_roots.step(keyspace) {
@@ -52,8 +56,11 @@ impl ReplicationEngine {
         self.peers.wants_tick |= self.peers.deferred_roots.is_waiting();
     }
 
-    /// Handles the end of a peer's answer with commands, which are those of the batches `upto`. All
-    /// held states are merged at once, because the answer is among them.
+    /// Handles the end of a peer's answer to a request for missing multi-key commands. The answer
+    /// has the commands of the batches `upto`.
+    ///
+    /// The frames of the answer are held together with the frames that have waited for it. The
+    /// states of all these frames are merged as one step, so that no client sees half of a command.
     pub(super) fn receive_commands(
         &mut self,
         keyspace: &Keyspace,
@@ -83,7 +90,7 @@ impl ReplicationEngine {
         }
     }
 
-    /// Answers a question of a peer.
+    /// Answers a question that a peer asks in an anti-entropy round, or about missing commands.
     pub(super) fn answer(
         &mut self,
         keyspace: &Keyspace,
@@ -105,7 +112,7 @@ impl ReplicationEngine {
         }
         let (view, settings) = (self.membership.view(), self.membership.settings());
         let (slot_map, is_in_my_group) = (view.slot_map(), view.is_in_my_group(node));
-        // Old data may have keys in slots that have moved away, and were deleted there.
+        // If this node's data is old, it withholds moved slots: their keys may have been deleted.
         let (group, is_old) = (slot_map.group_of(node), self.membership.lacks_in_other_groups());
         let is_shared = |it: &SlotAssignment| {
             it.is_kept_by(group) && (!is_old || it.is_kept_by(&settings.group))
@@ -138,7 +145,7 @@ impl ReplicationEngine {
             _ => peer.answer(ask, known).unwrap_or_default(),
         };
         if answer.states.is_some() {
-            // The states may contain undrained writes, which the upper bound has to cover.
+            // The states may have undrained writes. After a drain, the answer's `may` covers them.
             self.drain(keyspace, now);
         }
         self.peers

@@ -16,12 +16,13 @@ impl ReplicationEngine {
         // No batch may be written before this node knows its incarnation and epoch (R1).
         self.advance_membership(keyspace, now);
         self.exchange_batches(keyspace, now);
-        // The members confirm garbage by the batches that were just drained (R3).
+        // Members confirm a deletion by reporting its batch, so this step follows the drain (R3).
         self.advance_garbage(keyspace, now);
-        // A round compares digests, which must not count the garbage that was just listed.
+        // An anti-entropy round compares digests, which must leave out the garbage just listed.
         self.advance_catching_up(keyspace, now);
         self.advance_moves(keyspace, now);
-        // Only a node that has caught up can lead, and it releases the slots that were just moved.
+        // Leadership needs both results: only a node that has caught up can be the primary, and a
+        // primary releases the slots that a move hands over.
         self.advance_leadership(keyspace, now);
         // The recorder is chosen from the roster.
         self.advance_recorder(keyspace, now);
@@ -30,8 +31,9 @@ impl ReplicationEngine {
         self.end_tick(keyspace, now);
     }
 
-    /// Replaces [`ReplicationEngine::tick`] while a script runs. It does what needs no keys of the
-    /// script, so this node keeps sending heartbeats.
+    /// Replaces [`ReplicationEngine::tick`] while a script runs. It takes only the steps that need
+    /// none of the keys which the script holds. So this node keeps sending heartbeats during a long
+    /// script.
     pub fn tick_beside_script(&mut self, keyspace: &Keyspace, now: Now) {
         self.begin_tick(keyspace, DrainExtent::BesideScript, now);
         let effects = self.membership.advance_detector(false, now);
@@ -44,9 +46,11 @@ impl ReplicationEngine {
         self.ticks.plan(now.mono_ms, self.membership.settings());
     }
 
-    /// Records a tick that can reach the keys to this `extent`. A late tick means that this node
-    /// was stalled, perhaps by a merge. Its peers' messages are still unread then, so the peers
-    /// must not count as silent.
+    /// Does what comes first in each tick. `extent` says whether the tick can lock all keys, or
+    /// runs beside a script.
+    ///
+    /// A late tick means that this node was stalled, perhaps by a merge. The messages that its
+    /// peers have sent meanwhile are still unread, so the stall must not count as their silence.
     fn begin_tick(&mut self, keyspace: &Keyspace, extent: DrainExtent, now: Now) {
         let settings = self.membership.settings();
         self.leadership.begin_tick(self.ticks.long_stall(settings.lease_ms(), now), now);
@@ -61,7 +65,8 @@ impl ReplicationEngine {
         }
         if extent == DrainExtent::Whole {
             self.ticks.begin_housekeeping(now);
-            // The limit has to last until the next tick.
+            // Stamps may run this far ahead of the peers' clocks. The limit is renewed only in a
+            // tick, so it includes the longest pause between two ticks.
             let limit_ms = settings.clock_slack_ms() + settings.longest_tick_pause_ms();
             self.peers.limit_stamps(keyspace, limit_ms, now);
             keyspace.set_stamps_deadlines(self.peers.count() > 0);
@@ -99,7 +104,7 @@ impl ReplicationEngine {
         self.membership.review_electorate(&self.peers, now);
     }
 
-    /// Has all parts follow a change of this node's identity.
+    /// Tells all parts that this node gives up its data, or continues as a new incarnation.
     fn restart(&mut self, keyspace: &Keyspace, restart: Restart, now: Now) {
         let is_reset = restart == Restart::FromScratch { is_reset: true };
         self.logs.close_batch(self.membership.cluster(&self.peers));
@@ -199,12 +204,13 @@ impl ReplicationEngine {
         let is_in_my_group = |node| self.membership.view().is_in_my_group(node);
         if is_housekeeping && !self.peers.has_rounds(is_serving) {
             if !self.garbage.fenced_off().is_empty() {
-                // Scrubbing would send the garbage that waits for the absent members each time.
+                // A scrub is a periodic round without a known gap. While a fence is active, each
+                // scrub would send all the garbage that waits for the absent members.
                 settings.to_mut().scrub_interval_ms = u64::MAX;
             }
             self.peers.plan_round(holds, is_in_my_group, &settings, (HOUSEKEEPING_MS, now));
         }
-        // Clients are waiting, so this cannot wait for housekeeping.
+        // A node that is loading keeps clients waiting, so it plans rounds in every tick.
         if !is_serving && !self.peers.has_rounds(is_serving) {
             self.peers.plan_round(holds, is_in_my_group, &settings, (0, now));
         }
@@ -248,9 +254,12 @@ impl ReplicationEngine {
         }
     }
 
-    /// Does what [`Confirmations::request`](crate::Confirmations::request) has asked for, and
-    /// returns the peers that were probed. The batches for the others can wait for the next tick.
-    /// No script may run.
+    /// Sends a *probe* if one is due: under `primary-quorum`, the primary asks its followers to
+    /// confirm its latest writes. Clients ask for a probe with
+    /// [`Confirmations::request`](crate::Confirmations::request).
+    ///
+    /// Returns the peers that were probed. The caller has to send their frames now, while the
+    /// frames for other peers can wait for the next tick. No script may run.
     pub fn probe(&mut self, keyspace: &Keyspace, now: Now) -> Vec<NodeId> {
         let (is_newly_established, effects) =
             self.leadership.establish(keyspace, facts!(self), now);

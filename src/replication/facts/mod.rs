@@ -23,7 +23,7 @@ use crate::wire::Tunnel;
 use crate::wire::handshake::TunnelRequest;
 use headcount_base::{NodeId, Replica};
 
-/// A view of this node and its peers at one moment. Nothing can be changed through it.
+/// Shared references to the state of this node and its peers, for the duration of one call.
 #[derive(Clone, Copy)]
 pub(crate) struct Facts<'a> {
     pub(crate) identity: &'a ReplicaIdentity,
@@ -87,7 +87,8 @@ impl<'a> Facts<'a> {
         self.ticks.silence_ms(peer.away_ms(now), now)
     }
 
-    /// The batch of this node up to which a peer has all that it needs, at least in memory.
+    /// The number of this node's last batch up to which a peer lacks nothing, at least in memory. A
+    /// batch that has no keys for the peer's group counts as received.
     pub(crate) fn lacks_none_upto(self, node: NodeId, peer: &PeerState) -> u64 {
         self.logs.lacks_none_upto(self.cluster(), node, peer)
     }
@@ -98,14 +99,23 @@ impl<'a> Facts<'a> {
         self.peers.tunnel(TunnelRequest { origin, boot_nonce, target }, relay)
     }
 
-    /// The batch of a peer up to which this node has all of that peer's current batch log.
+    /// The number of the last batch of a peer's current batch log that this node has without a gap
+    /// before it.
     pub(crate) fn held(self, peer: &PeerState) -> u64 {
         peer.replica().map_or(0, |batch_log| self.versions().held(batch_log))
     }
 
-    /// Whether this node has all that a peer had when they met.
+    /// Whether this node has all the data that a peer had when the two connected. One of these must
+    /// be true:
+    ///
+    /// - This node has finished an anti-entropy round with the peer.
+    /// - The peer had no data.
+    /// - This node has all batches that the peer's first version report named, and has had an
+    ///   earlier round with that peer. While there is only one group, an earlier round with any
+    ///   peer that serves clients is enough.
     pub(crate) fn has_data_of(self, peer: &PeerState) -> bool {
-        // The version vectors do not show the keys that have come with a move.
+        // With several groups, keys also arrive with moved slots, and no version vector shows
+        // those.
         let is_one_round_enough = || {
             self.moves.division().is_none()
                 && self.group_peers().any(|it| it.is_loaded() && it.sync.is_acquainted())
@@ -116,8 +126,9 @@ impl<'a> Facts<'a> {
                 && (peer.sync.is_acquainted() || is_one_round_enough())
     }
 
-    /// Whether this node has the data that a connected peer has named. If batches do not bring that
-    /// data, `effects` gets the request for a round.
+    /// Whether this node has the `data` that the peer `node` has named in a vote or a probe.
+    /// Returns false while the peer is not connected. If batches do not bring the data in time,
+    /// this adds the request for an anti-entropy round to `effects`.
     pub(crate) fn has_fetched(
         self,
         (node, data): (NodeId, &mut Barrier),

@@ -49,7 +49,8 @@ impl MoveFacts for MoveView<'_> {
     }
 
     fn is_view_agreed(&self) -> bool {
-        // A node that has not reached its seeds must not decide for them.
+        // A node that has not reached its seeds is the only member of its view. That must not count
+        // as the agreement of all members.
         let has_met = self.settings().seeds.is_empty() || self.reports.view.count_known() > 1;
         has_met && self.reports.settled()
     }
