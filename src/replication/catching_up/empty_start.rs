@@ -2,10 +2,14 @@
 //! may be merged (see `tombstones::Survivors`).
 //!
 //! A node that starts without data assumes that its whole group has started empty, and says so in
-//! its version reports. It drops that assumption when a node of its group contradicts it, when a
-//! backup has been merged, or when the group gets slots from another one. In the last case
-//! operators are still shown a loss that was not restored. None of this is stored: after a node of
-//! the group restarts, the operator has to state the loss.
+//! its version reports. It drops that assumption in three cases:
+//!
+//! - A node of its group reports that it has not started empty.
+//! - A backup has been merged.
+//! - The group gets slots from another group. If the group had lost data and has not restored it,
+//!   operators are still shown that loss.
+//!
+//! None of this is stored. After a node of the group restarts, the operator has to state the loss.
 
 use super::CatchingUp;
 use crate::caller::Now;
@@ -30,8 +34,9 @@ impl CatchingUp {
             slot_map.ranges().any(|range| is_met(range.assignment))
         };
         if own.finding == Finding::Pending && slot_map.latest() != Stamp::NEVER {
-            // A move needs the consent of all members, so a finished one happened before this node
-            // started.
+            // A move needs the consent of all members, so a finished move happened before this node
+            // started. The cluster is thus older than this node, and the group has lost the keys of
+            // any slots that it owns.
             let is_over = |assignment: &SlotAssignment| {
                 !assignment.is_moving() && assignment.from() != assignment.to()
             };
@@ -49,7 +54,7 @@ impl CatchingUp {
         self.empty_start = joined.and_then(|start| {
             let finding = match (start.finding, gets_slots) {
                 (Finding::Lost, false) if has_restored => Finding::Restored,
-                // From now on a backup has to respect the group's deletions again.
+                // The restore is over. Later backups must again include the group's deletions.
                 (Finding::Restored, _) if has_restored && !is_merging => return None,
                 (Finding::LostBeforeMove, _) if has_restored => return None,
                 (Finding::Lost | Finding::LostBeforeMove, true) => Finding::LostBeforeMove,
@@ -77,7 +82,8 @@ impl CatchingUp {
         lost.collect()
     }
 
-    /// The connected nodes, by which RESTORE judges whether a backup may be merged.
+    /// Lists this node and its connected peers. RESTORE uses the list to decide whether a backup
+    /// may be merged.
     pub(crate) fn survivors(&self, facts: Facts) -> Survivors {
         let incarnation = facts.settings().incarnation;
         let me = LiveNode { writer: facts.me(), incarnation, is_in_my_group: true };

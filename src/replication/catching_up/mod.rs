@@ -50,8 +50,9 @@ impl CatchingUp {
         }
     }
 
-    /// Continues with stored data, and serves clients. That data lacks recent writes at most, as
-    /// after a network partition.
+    /// Continues with stored data, and opens the gate. Stored data lacks recent writes at most,
+    /// like that of a node after a network partition. `ReplicationEngine::resume` then calls
+    /// `succeed`, which closes the gate again while the node catches up.
     pub(crate) fn restore(&mut self, state: &ReplicaState, now: Now) {
         let TrailingField(old_since_ms) = state.unfetched.since_ms;
         let downtime_ms = now.wall_ms.since(old_since_ms.unwrap_or(state.reserved.time()));
@@ -60,8 +61,10 @@ impl CatchingUp {
         self.gate.open(ALONE);
     }
 
-    /// Takes over the gate from `before` the data was loaded, because commands read that one. The
-    /// gate stays closed until a node with this `data` has caught up.
+    /// Takes over the gate of `before`, the state that this node had until its data was loaded,
+    /// because commands hold a handle to that gate. The gate stays closed until the node has caught
+    /// up, unless the node knows neither members nor seeds. `data` says how complete the loaded
+    /// data is.
     pub(crate) fn succeed(&mut self, before: CatchingUp, data: LocalData, facts: Facts, now: Now) {
         let is_alone = facts.view.others().next().is_none();
         let is_new = is_alone && facts.versions().may().is_empty();
@@ -84,7 +87,8 @@ impl CatchingUp {
         self.gate.is_open()
     }
 
-    /// Whether clients wait because data is missing, and not only for this node's epoch.
+    /// Whether clients wait because this node lacks data. It is false if they wait only until the
+    /// node has chosen its epoch.
     pub(crate) fn awaits_data(&self) -> bool {
         self.gate.is_waiting()
     }
@@ -104,7 +108,8 @@ impl CatchingUp {
         self.gate.note_contact();
     }
 
-    /// Restarts the wait for the peers, because this node has a reason to expect them.
+    /// Restarts the timeout after which a loading node serves clients without its peers. Call this
+    /// when there is a reason to expect that the peers will answer.
     pub(crate) fn wait_longer(&mut self, now: Now) {
         self.gate.note_progress(now.mono_ms);
     }
@@ -117,12 +122,16 @@ impl CatchingUp {
         self.gate.hold();
     }
 
-    /// Serves clients from now on as soon as this node has caught up.
+    /// Allows this node to serve clients again. It does so at once if it has caught up already, and
+    /// otherwise when it has.
     pub(crate) fn release(&mut self) {
         self.gate.release();
     }
 
-    /// Closes the gaps in ended batch logs once this node has everything that is left of them.
+    /// Closes the gaps in batch logs whose writer is gone. A node that dies can leave a gap that
+    /// nobody can fill: one member has batch 7, and none has batch 6. After an anti-entropy round
+    /// with every member, this node has all that still exists, and counts the missing batches as
+    /// held.
     pub(crate) fn close_ended_gaps(&mut self, facts: Facts, now: Now) -> Effects {
         let mut effects = Effects::default();
         let (closed, has_new) = self.ended_logs.check(&facts.reports(), now);
@@ -133,7 +142,8 @@ impl CatchingUp {
         effects
     }
 
-    /// What a restart has to know of the data that this node lacks.
+    /// Describes the data that this node still lacks. The journal stores this, so that after a
+    /// restart the node does not take a part of the data for all of it.
     pub(crate) fn unfetched(&self, facts: Facts) -> Unfetched {
         let is_fetching =
             facts.group_peers().any(|it| it.sync.has_gap() && it.sync.progress().is_some());

@@ -1,4 +1,5 @@
-//! Tells the gate (`service::readiness`) how far this node has caught up.
+//! Tells the *gate* (`service::readiness`), which decides whether clients are served, how far this
+//! node has caught up.
 
 use super::CatchingUp;
 use crate::caller::Now;
@@ -9,8 +10,9 @@ use crate::wire::Service;
 use headcount_base::NodeId;
 
 impl CatchingUp {
-    /// Makes a node with stored data wait for its peers as long as a node without. It would
-    /// otherwise become a second primary, on old data.
+    /// Sets whether a node with stored data waits for its peers as long as a node without data
+    /// does. That is needed if the group has a primary. A node that stopped waiting early would
+    /// become a second primary, with old data.
     pub(crate) fn set_patient(&mut self, is_patient: bool) {
         self.gate.is_patient = is_patient;
     }
@@ -69,7 +71,13 @@ impl CatchingUp {
         self.gate.open_if_overdue(why, facts.settings().node_timeout_ms, now);
     }
 
-    /// Decides whether a new node is refused, is isolated, or has joined.
+    /// Updates the state of a node that has never joined its cluster:
+    ///
+    /// - It has *joined* once it has the data of a peer of its group. If no such peer is connected,
+    ///   any connected peer is enough. A node that finds no other node in its cluster has joined,
+    ///   too.
+    /// - It is *isolated* until it has joined.
+    /// - It is *refused* while a peer refuses it and no connected peer serves clients.
     fn review_joining(&mut self, facts: Facts, now: Now) {
         let connected = || facts.peers.values().filter(|peer| peer.is_up());
         let is_connected = connected().next().is_some();
@@ -98,7 +106,8 @@ impl CatchingUp {
     pub(crate) fn note_source(&mut self, source: Source, now: Now) {
         if source == Source::Region {
             self.gate.note_progress(now.mono_ms);
-            // This node knows of data that it lacks, and must not serve in its neighbour's place.
+            // This node waits for a peer of its region that is fetching the data from afar. So the
+            // data exists, and this node must not serve clients as if it had all of it.
             if self.gate.data() == Some(LocalData::Lacking) {
                 self.gate.note_partial(true);
             }
@@ -113,7 +122,8 @@ impl CatchingUp {
         }
     }
 
-    /// The members that may have the rest, while this node has fetched only a part of the data.
+    /// The members of this group that may have the data which this node still lacks. The list is
+    /// empty unless this node has begun to fetch the data and has not finished.
     fn unfetched_members(&self, facts: Facts) -> Vec<NodeId> {
         let has_rest = |(_, peer): &(NodeId, &PeerState)| {
             self.gate.data() == Some(LocalData::Partial)
@@ -152,8 +162,9 @@ fn sources(facts: Facts<'_>) -> Vec<&PeerState> {
     sources
 }
 
-/// Counts the batches that have arrived from the sources that need no round, and all batches that
-/// have to arrive from them.
+/// Measures the progress of catching up by batches alone, for the `sources` that need no
+/// anti-entropy round. Returns the number of their batches that have arrived, and the total number
+/// that have to arrive.
 fn replayed_of(facts: Facts, sources: &[&PeerState]) -> (u64, u64) {
     let known =
         sources.iter().filter(|it| it.sync.is_acquainted() && it.sync.compared_ms().is_none());
@@ -162,13 +173,14 @@ fn replayed_of(facts: Facts, sources: &[&PeerState]) -> (u64, u64) {
     each.fold((0, 0), |sum, it| (sum.0.saturating_add(it.0), sum.1.saturating_add(it.1)))
 }
 
-/// Whether a node that serves clients has named all members.
+/// Whether this node can be sure that it knows all members, because a peer that has loaded its data
+/// has sent its view and a version report.
 fn knows_members(facts: Facts) -> bool {
     facts.peers.values().any(|peer| peer.is_loaded() && peer.has_reported_on_connection())
 }
 
-/// Whether a source may reach a node of this group that is not connected here. That node may have
-/// writes which the source still lacks.
+/// Whether the peer `source` may be connected to a node of this group to which this node is not.
+/// That third node may have writes which `source` still lacks.
 fn reaches_more(facts: Facts, source: &PeerState) -> bool {
     source.version_report().is_none()
         || facts.group().any(|(node, peer)| !peer.is_up() && source.reaches(node))

@@ -8,19 +8,21 @@ use crate::wire::{Service, VersionVector};
 use headcount_base::{MonoMs, NodeId, Replica, UnixMs};
 use headcount_store::Keyspace;
 
-/// The age of the data from which it counts as old, also after a restart.
+/// This node's data counts as *old* if a write that it may lack is at least this old. That state is
+/// stored, so it outlasts a restart.
 const OLD_MS: u64 = 3_000;
 
 /// What this node knows of writes that it lacks.
 #[derive(Default)]
 pub(super) struct Staleness {
-    /// The members that may have the rest, if this node has fetched only a part of the data.
+    /// If this node has fetched only a part of the data, the members that may have the rest.
     pub(super) partial_sources: Vec<NodeId>,
     /// The Unix time in milliseconds since which writes may be missing, while the data is old.
     pub(super) old_since_ms: Option<UnixMs>,
     /// The age of the data on disk when this node started.
     downtime_ms: u64,
-    /// Since when a peer is known to hold more of a batch log that has ended.
+    /// Since when this node has known that a peer has batches which it lacks, and whose writer has
+    /// stopped writing to that batch log.
     lacks_ended_since_ms: Option<MonoMs>,
 }
 
@@ -43,7 +45,8 @@ impl CatchingUp {
         sources().next().is_some() && !sources().any(|peer| facts.has_data_of(peer))
     }
 
-    /// Records whether this node lacks writes that it can expect to get.
+    /// Tells the store whether this node lacks writes that it can expect to get, and updates since
+    /// when its data has been old.
     pub(crate) fn review_missed_writes(&mut self, keyspace: &Keyspace, facts: Facts, now: Now) {
         let is_suspended = || facts.peers.values().any(|peer| peer.sync.is_suspended());
         keyspace.collector().set_awaits_writes(
@@ -76,8 +79,12 @@ impl CatchingUp {
 
     /// The age of the oldest write to its group's keys that this node may lack.
     ///
-    /// A member that no connected node reaches is taken to be down, and to write nothing, unless
-    /// this node is the one that is cut off, or has fetched only a part of its data.
+    /// A member that no connected node reaches is normally taken to be down, and so to write
+    /// nothing. Its writes do count in these cases:
+    ///
+    /// - This node is the one that is cut off.
+    /// - This node has fetched only a part of the data, and the member may have the rest.
+    /// - A connected peer has batches of the member that this node lacks.
     pub(crate) fn data_age_ms(&self, facts: Facts, now: Now) -> u64 {
         let is_cut_off = is_cut_off(facts, now);
         let counts = |(node, peer): &(NodeId, &PeerState)| {
@@ -93,8 +100,9 @@ impl CatchingUp {
     }
 }
 
-/// Whether data would be out of reach without this node. That is so if each connected node of its
-/// group that stays is loading, or lacks batches that this node has from a writer that is gone.
+/// Whether some data would be out of reach without this node. That is so if this node has connected
+/// peers in its group that are not shutting down, and none of them has all the data. Such a peer is
+/// either still loading, or lacks batches whose writer is no longer connected.
 pub(crate) fn is_only_source(facts: Facts) -> bool {
     let lacks = |peer: &PeerState| {
         let nothing = VersionVector::new();
@@ -113,7 +121,8 @@ fn heard_members(facts: Facts<'_>, now: Now) -> impl Iterator<Item = &PeerState>
     members.filter(move |it| it.incoming_id().is_some() && it.away_ms(now) <= silent_ms)
 }
 
-/// Whether this node is cut off from most members, or by its own disk.
+/// Whether this node misses writes through a fault of its own: it hears less than half of the
+/// members, itself included, or its disk is so slow that it has stopped receiving.
 fn is_cut_off(facts: Facts, now: Now) -> bool {
     2 * (1 + heard_members(facts, now).count()) < 1 + facts.peers.count()
         || facts.logs.is_under_back_pressure()

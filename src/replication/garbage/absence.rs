@@ -1,5 +1,10 @@
-//! Measures the garbage that waits for absent members, and decides when this node and its connected
-//! peers form a *side* that collects without them (R9).
+//! Measures the garbage that waits for absent members, and decides when to collect without them
+//! (R9).
+//!
+//! Once the garbage exceeds its budget, this node and its connected peers form a *side*: a set of
+//! members that have all stopped exchanging data with the others. The side then builds a *fence*
+//! (see `fences`), after which it collects the garbage of newly created keys and members on its
+//! own.
 
 use super::Garbage;
 use crate::absence::{HeldGarbage, Presence, Side, budget_bytes};
@@ -39,8 +44,10 @@ impl Garbage {
         self.absence.is_over_budget = bytes > budget || sides_of_peers(facts).next().is_some();
         let awaited = self.absence.awaited.iter().copied().filter(|_| bytes > budget);
         effects.push(Effect::GarbageWaitsFor(awaited.collect()));
-        // A smaller side needs a new fence, which makes all names old. So a node of the side that
-        // loses its connections gets a budget of its own.
+        // If a node of the side goes away, the rest need a new fence, and all garbage so far would
+        // have to wait for that node. So they form the smaller side only after the garbage has
+        // grown by another budget. They also form a side that a peer announces, or whose fence is
+        // stored.
         let is_needed = match &mut self.absence.side {
             Some(side) if side.absent == away => {
                 side.connected_bytes = bytes;
@@ -81,7 +88,8 @@ impl Garbage {
         away
     }
 
-    /// Whether garbage has waited for long until a member confirms writes of running nodes.
+    /// Whether the oldest garbage has waited at least `LAGGING_MS` for this member's confirmation.
+    /// A batch that the member lacks counts only if its writer is this node or a connected peer.
     fn lags(&self, node: NodeId, facts: Facts, now: Now) -> bool {
         let oldest = self.collector.oldest_unconfirmed();
         let overdue = oldest.filter(|(since_ms, _)| now.mono_ms >= *since_ms + LAGGING_MS);
@@ -92,7 +100,8 @@ impl Garbage {
         })
     }
 
-    /// Whether data can reach this node only from its clients and its connected peers.
+    /// Whether this node may be on a side. It may not while it is still choosing its epoch. Nor may
+    /// it while it merges a backup, because absent members may know the keys in that backup.
     pub(super) fn may_have_side(&self, facts: Facts, now: Now) -> bool {
         !facts.identity.is_asking() && !self.record().is_merging(now)
     }
@@ -110,8 +119,13 @@ impl Garbage {
         }
     }
 
-    /// Whether a node that has come and gone without catching up has to stay out for now. A
-    /// minority admits such a node anyway, unless one more failed visit could fill its memory.
+    /// Whether to refuse a peer for now because it is on *probation*. Each visit of an absent
+    /// member ends the fence, so a member that keeps leaving before it has caught up makes the
+    /// garbage grow. Probation applies in two cases:
+    ///
+    /// - The garbage is over its budget, and at least half of the members are here.
+    /// - A fence is active, the peer is not on this node's side, and as much garbage again would
+    ///   not fit into memory. Even a peer without a failed visit then has to wait.
     pub(crate) fn keeps_out(&mut self, peer: &Greeting, facts: Facts) -> bool {
         let here = 1 + facts.peers.values().filter(|peer| peer.is_up()).count();
         let is_outside = self.fenced_off().contains(&peer.node) || !facts.view.is_member(peer.node);
@@ -120,9 +134,11 @@ impl Garbage {
             && self.absence.visits.keeps_out(peer, is_wary)
     }
 
-    /// Whether so much garbage waits that a node without a log should take a snapshot, by which it
-    /// confirms that garbage. Less than `min_bytes` of new garbage is not worth it while memory
-    /// lasts.
+    /// Whether a node without a log should take a snapshot because of its garbage. Such a node
+    /// confirms a deletion only once a snapshot has it. A snapshot is due in two cases:
+    ///
+    /// - The garbage has grown by more than its budget, and by more than `min_bytes`.
+    /// - Memory is running out, and dropping the garbage would help.
     pub(crate) fn needs_snapshot(
         &mut self,
         keyspace: &Keyspace,

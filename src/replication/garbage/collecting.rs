@@ -1,4 +1,7 @@
 //! Lists the tombstones of each GC cycle, and drops them once the members have confirmed them.
+//!
+//! A *GC cycle* is a period, normally a second, in which the store notes the keys that get
+//! tombstones. *Closing* a GC cycle lists these keys, and records which batches have the deletions.
 
 use super::Garbage;
 use crate::absence::SideReports;
@@ -19,7 +22,8 @@ const FLUSH_PAUSE_MS: u64 = 1_000;
 const FLUSH_STEPS_AHEAD: usize = 2;
 
 impl Garbage {
-    /// Takes a step of FLUSHDB or FLUSHALL, unless other writes would queue up after it.
+    /// Deletes the next keys of a running FLUSHDB or FLUSHALL. The flush pauses while the disk or a
+    /// peer lags, because other writes would queue up after its batches.
     pub(crate) fn continue_flush(&mut self, keyspace: &Keyspace, facts: Facts, now: Now) {
         if !keyspace.is_flushing() || facts.logs.is_under_back_pressure() {
             return;
@@ -42,8 +46,9 @@ impl Garbage {
     pub(crate) fn begin_closing(&mut self, keyspace: &Keyspace, facts: Facts, now: Now) -> Effects {
         let mut effects = Effects::default();
         if self.collector.follow_clock(keyspace, now) > facts.settings().clock_slack_ms() {
-            // The clock was set back. Limits leave no tombstones, so only peers still have the
-            // limits that have ended here too early.
+            // The clock was set back, so limits may have ended too early on this node. An ended
+            // limit is dropped without a tombstone, so only rounds with the peers can bring it
+            // back.
             effects.push(PeerEffect::CompareWithAll(None));
         }
         self.collector.begin_closing();
@@ -56,7 +61,8 @@ impl Garbage {
         is_due.then(|| self.step(facts))
     }
 
-    /// The number of keys and members in a step. A node without peers keeps nobody waiting.
+    /// The number of keys and members to list or collect in one tick. A node without a cluster port
+    /// has no limit, because a long tick keeps no peer waiting.
     fn step(&self, facts: Facts) -> usize {
         match facts.settings().is_alone() {
             true => usize::MAX,
@@ -76,21 +82,26 @@ impl Garbage {
         self.collector.list_some(keyspace, facts.versions().holds(), budget, now)
     }
 
-    /// Whether closing a GC cycle takes a new batch, even an empty one. A report that covers that
-    /// batch shows that its sender was still on this node's side after the GC cycle. An earlier
-    /// report may precede a contact with an absent member, which has brought the garbage here.
+    /// Whether closing this GC cycle needs a new batch, even an empty one. It does while this node
+    /// is on a side, which collects without the absent members.
+    ///
+    /// A peer's report that covers the new batch proves that the peer was still on the side after
+    /// the GC cycle. An earlier report does not: the peer may have met an absent member after
+    /// sending it, and the garbage may have come from that member.
     pub(crate) fn needs_batch_for(&self, listed: &ListedGcCycle) -> bool {
         self.absence.side.is_some() && listed.has_keys()
     }
 
-    /// Closes a GC cycle. The drain before has put all its tombstones into the batch log, so the
-    /// upper bound that is kept with the GC cycle covers them.
+    /// Closes a GC cycle, and stores this node's upper bound (`may`) with it. The members have to
+    /// confirm that bound before the tombstones are dropped. The caller must have drained the
+    /// store, so that the bound covers all of the listed deletions.
     pub(crate) fn close(&mut self, keyspace: &Keyspace, listed: ListedGcCycle, facts: Facts) {
         self.collector.close(keyspace, listed, (facts.versions().holds(), facts.versions().may()));
     }
 
-    /// Drops some of the garbage that all members have confirmed, or all on this node's side.
-    /// Returns `None` if nothing may be collected in this tick.
+    /// Drops some of the garbage that all members have confirmed. While a fence is active, only the
+    /// members on this node's side have to confirm. Returns `None` if nothing may be collected in
+    /// this tick.
     pub(crate) fn collect(
         &mut self,
         keyspace: &Keyspace,
@@ -124,20 +135,22 @@ impl Garbage {
         Some(effects)
     }
 
-    /// Takes back what this node has announced as causally stable, because slots have moved.
+    /// Withdraws this node's announcement that expired key generations are causally stable. Call
+    /// this when slots have moved here, because the announcement is not true of their keys yet.
     pub(crate) fn withdraw_stable(&mut self) -> Effects {
         self.collector.withdraw_stable();
         Effects(vec![LogEffect::WithdrawStable.into()])
     }
 
-    /// Keeps all tombstones while a snapshot is written. They have to cancel logged writes at a
-    /// restart.
+    /// Keeps all tombstones while a snapshot is written. A restart replays the log on top of the
+    /// snapshot, and without the tombstones that replay would bring deleted data back.
     pub(crate) fn set_snapshot_running(&mut self, is_running: bool) {
         self.collector.hold_drops(is_running);
     }
 
-    /// Plans another round with the group for when today's garbage is gone. That garbage may hide
-    /// live data from the rounds until then.
+    /// Plans a second anti-entropy round with the group, for the time when the present garbage has
+    /// been collected. Until then, an expired key generation on one node may hide a live write, and
+    /// no round can repair that.
     pub(crate) fn plan_second_round(&mut self) {
         self.second_round = SecondRound::AfterFirstRounds;
     }
@@ -145,7 +158,8 @@ impl Garbage {
     /// Requests the round of [`Garbage::plan_second_round`] once it is due.
     pub(crate) fn review_second_round(&mut self, facts: Facts, now: Now) -> Effects {
         let mut effects = Effects::default();
-        // A node that is loading makes the second round due again when it has finished.
+        // The round waits while a peer is loading, because it is planned again when that peer has
+        // finished.
         let is_loading = |it: &PeerState| it.is_up() && it.service() == Service::Loading;
         if !facts.has_rounds()
             && !facts.peers.values().any(is_loading)

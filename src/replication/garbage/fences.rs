@@ -1,5 +1,12 @@
-//! Builds, stores and ends the *fence* of this node's side: the names that its absent members may
-//! know. Garbage with any other name is collected without those members (R9).
+//! Builds, stores and ends fences, which let garbage be collected without absent members (R9).
+//!
+//! A *side* is a set of members that have all stopped exchanging data with the other, *absent*
+//! members. A *fence* is the moment at which a node of the side notes the names of all keys and
+//! members that it has. These are the *old names*, which an absent member may know. Garbage with
+//! any other name is collected without the absent members.
+//!
+//! A fence is *active* until its side ends. The old names are stored, so that a later fence with
+//! the same absent members can use them again.
 
 use super::Garbage;
 use crate::absence::{FenceChange, FenceFacts, Side, page_of};
@@ -18,7 +25,8 @@ use headcount_store::Keyspace;
 const LOGGED_BYTES_MAX: usize = 16 << 20;
 
 impl Garbage {
-    /// The members without which garbage is being collected.
+    /// The absent members of the active fence, without which garbage is being collected. The list
+    /// is empty if no fence is active.
     pub(crate) fn fenced_off(&self) -> &[NodeId] {
         let side = self.absence.side.as_ref().filter(|side| side.fence().is_some());
         side.map_or(&[], |side| &side.absent)
@@ -30,7 +38,9 @@ impl Garbage {
         (self.absence.ended_fences, self.absence.fence_report(view))
     }
 
-    /// Ends the side or its fence if they no longer hold. Call this before relying on either.
+    /// Ends this node's side if the membership view has changed, or if the node may no longer be on
+    /// a side. Ends only the fence if a peer has stopped announcing the same side. Call this before
+    /// relying on either.
     pub(crate) fn check_side(&mut self, facts: Facts, now: Now) -> Effects {
         let Some(side) = &self.absence.side else { return Effects::default() };
         if side.view != facts.view.hash() || !self.may_have_side(facts, now) {
@@ -44,8 +54,11 @@ impl Garbage {
         }
     }
 
-    /// Takes the next step in building the fence of this node's side. If the flag is set, the
-    /// caller first has to append an empty batch, by which the side confirms this moment.
+    /// Takes the next step in building the fence of this node's side.
+    ///
+    /// Returns true when this node has just fetched all data of its side. The caller then has to
+    /// append an empty batch before it carries out the effects. Once that batch is durable, so is
+    /// all that was fetched.
     pub(crate) fn build_fence(
         &mut self,
         keyspace: &Keyspace,
@@ -84,7 +97,8 @@ impl Garbage {
         (false, effects)
     }
 
-    /// Ends all fences that lack a node. Call this before any data goes to or comes from that node.
+    /// Ends the side and all stored fences in which `node` is an absent member. Call this before
+    /// any data goes to or comes from that node.
     #[inline]
     pub(crate) fn end_fences_without(&mut self, node: NodeId) -> Effects {
         if is_planted!(FenceOutlivesContact) {
@@ -102,7 +116,8 @@ impl Garbage {
     /// Records that a peer has connected in a boot that this node has not met before.
     pub(crate) fn note_new_boot(&mut self, node: NodeId) -> Effects {
         self.plan_second_round();
-        // The side has to fetch what this node has got from the peer's last boot.
+        // If the peer was on this node's side, the side begins again. Its rounds then spread what
+        // the peer's previous boot had sent to only some of the nodes.
         match self.absence.side.as_ref().is_some_and(|side| !side.absent.contains(&node)) {
             true => self.end_side(),
             false => Effects::default(),
@@ -135,15 +150,17 @@ impl Garbage {
         self.end_side()
     }
 
-    /// Gives up the stored fences if a backup is being merged, whose names any member may know.
+    /// Gives up the stored fences while a backup is being merged. Absent members may know the keys
+    /// in the backup, and the stored old names do not include these keys.
     pub(crate) fn give_up_fences_for_backup(&mut self, now: Now) {
         if self.record().is_merging(now) {
             self.absence.stored.clear();
         }
     }
 
-    /// Reviews the stored fences and the visits after a change of the entry of a member, which had
-    /// this `incarnation`. Call this while the member's last report is still known.
+    /// Updates the stored fences and the record of visits after a member's entry in the view has
+    /// changed. `incarnation` is the one that the member had before the change. Nothing happens if
+    /// that incarnation is still a member. Call this while the member's last report is still known.
     pub(crate) fn note_changed_member(&mut self, node: NodeId, incarnation: u64, facts: Facts) {
         let same = facts.view.get(node).filter(|entry| entry.incarnation == incarnation);
         let last = match same.map(|entry| entry.state) {
@@ -157,9 +174,11 @@ impl Garbage {
         self.absence.stored.note_removed(node, &last.unwrap_or_default());
     }
 
-    /// Gives the journal some of the old names that the log lacks, for its next record group.
+    /// Adds to the journal some of the stored fences' old names that are not in the log yet. They
+    /// become part of the next record group.
     pub(crate) fn log_old_names(&mut self, journal: &mut Journal) {
-        // A snapshot replaces this record group, too.
+        // A snapshot is about to replace the log, including this record group. So all old names
+        // have to be logged again after it has begun.
         if std::mem::take(&mut journal.is_snapshot_next) {
             return self.absence.stored.log_again();
         }

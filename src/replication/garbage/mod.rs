@@ -28,7 +28,8 @@ use headcount_base::{MonoMs, NodeId, UnixMs};
 use headcount_store::Keyspace;
 use std::sync::Arc;
 
-/// What this node keeps only until the members have confirmed it.
+/// The state of garbage collection. *Garbage* is what this node keeps only until the members have
+/// confirmed it, such as tombstones and expired keys.
 #[derive(Default)]
 pub(crate) struct Garbage {
     collector: Collector,
@@ -37,7 +38,8 @@ pub(crate) struct Garbage {
     second_round: SecondRound,
     /// When the last step of FLUSHDB or FLUSHALL was taken.
     flushed_ms: MonoMs,
-    /// Whether, at the last housekeeping, repeating the peers' reports would have changed nothing.
+    /// Whether this node was *at rest* at the last housekeeping: it had no garbage and waited for
+    /// nothing. Its peers then need not repeat version reports that have not changed.
     is_at_rest: bool,
 }
 
@@ -53,7 +55,8 @@ impl Garbage {
         }
     }
 
-    /// Takes over the record from `before` the data was loaded, because commands hold that one.
+    /// Takes over the `GcRecord` of `before`, the state that this node had until its data was
+    /// loaded, because commands hold a handle to that record.
     pub(crate) fn succeed(&mut self, before: Garbage) {
         self.collector.replace(before.collector);
     }
@@ -79,7 +82,9 @@ impl Garbage {
         &self.absence.stored
     }
 
-    /// When a lost group was restored (Unix ms), for as long as that keeps nodes from folding.
+    /// When a group that had lost its data was last restored from a backup (Unix ms). No counts are
+    /// folded while this is set, because a newer backup may follow. It is `None` again after a
+    /// week.
     pub(crate) fn restored_ms(&self) -> Option<UnixMs> {
         self.folding.restored_ms
     }
@@ -109,7 +114,9 @@ impl Garbage {
             && self.second_round == SecondRound::NotNeeded
             && facts.view.is_quorum()
             && facts.peers.iter().all(is_settled)
-            // A key whose expiry is not past by all clocks is noted again when it is collected.
+            // The store may have noted keys that no GC cycle lists yet. One example is an expired
+            // key whose deadline had not passed on every member's clock when it was to be
+            // collected.
             && !keyspace.collector().has_noted_tombstones();
     }
 

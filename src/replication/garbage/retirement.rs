@@ -1,5 +1,8 @@
-//! Finds out which writers have retired, and keeps them from costing anything: in the version
-//! vectors, in deltas, and by [`folding`](crate::folding) in the keys.
+//! Finds out which writers have *retired*: a replica is retired if no member will write as that
+//! replica again.
+//!
+//! Retired writers would otherwise add up in version vectors, in deltas and in keys. In keys,
+//! [`folding`](crate::folding) replaces their counts by one sum.
 
 use super::Garbage;
 use crate::batch_logs::LogEffect;
@@ -25,8 +28,9 @@ const COST: usize = 4;
 const CRASH_LOOP_MS: u64 = 20_000;
 
 impl Garbage {
-    /// Has the store cancel the commands that ONCE has run twice, and forget those that have ended.
-    /// `data_age_ms` returns the age of the oldest write that this node may lack.
+    /// Handles the commands that ONCE has run twice. The store cancels the surplus increments, and
+    /// drops its records of such commands once they have expired. `data_age_ms` returns the age of
+    /// the oldest write that this node may lack.
     pub(crate) fn review_repeats(
         &mut self,
         keyspace: &Keyspace,
@@ -41,7 +45,8 @@ impl Garbage {
         self.folding.retried_writers = keyspace.retries().writers();
     }
 
-    /// The writers of the repeated commands of ONCE that this node remembers.
+    /// The replicas that have run a command twice under ONCE, as far as this node still remembers
+    /// those commands.
     pub(crate) fn retried_writers(&self) -> &[Replica] {
         &self.folding.retried_writers
     }
@@ -55,7 +60,9 @@ impl Garbage {
         }
     }
 
-    /// Whether a fresh epoch at the next crash costs less than keeping an earlier one for it.
+    /// Whether this node should abandon its earlier epochs, so that their counts can be folded. It
+    /// then needs a fresh epoch after its next crash. So a node that may be in a crash loop keeps
+    /// its epochs, and so does a node whose cluster does not fold.
     pub(crate) fn retires_epochs(&self, facts: Facts, now: Now) -> bool {
         facts.ticks.uptime_ms(now) > CRASH_LOOP_MS && self.folds(facts)
     }
@@ -71,8 +78,8 @@ impl Garbage {
             && facts.peers.values().all(|peer| peer.departure_report().is_some_and(|it| it.folds))
     }
 
-    /// Begins a pass over the keys if writers have retired. The `active` writers are this node and
-    /// its connected peers.
+    /// Begins a *pass*, a scan of all keys for counts to fold, if writers have retired. The
+    /// `active` writers are this node and its connected peers.
     pub(crate) fn review_writers(
         &mut self,
         keyspace: &Keyspace,
@@ -112,8 +119,9 @@ impl Garbage {
             || starts.any(|start| start.finding == Finding::Restored)
     }
 
-    /// The writers, besides the `current` ones, of which any member remembers a repeated command.
-    /// That member would take a fold of their cells for a deletion, and cancel the other run.
+    /// The writers that must not be folded yet, although they are not `current`: some member
+    /// remembers that they took part in a command which ONCE has run twice. That member would
+    /// mistake the fold of one run's counts for their deletion, and cancel the other run as well.
     fn retried_besides(&self, current: &[Replica], facts: Facts) -> BTreeSet<Replica> {
         let reports = facts.reports();
         let reported = reports.arrived().flat_map(|report| &report.retried_writers.0);
@@ -133,7 +141,9 @@ impl Garbage {
         all
     }
 
-    /// Whether all members are connected and have exchanged reports.
+    /// Whether folding may go on now. All members must agree to folding, be connected, and have
+    /// reported under this node's view. This node must serve clients, and no move of slots may be
+    /// holding up garbage collection.
     fn may_fold(&self, facts: Facts) -> bool {
         self.folds(facts)
             && facts.is_serving
@@ -181,8 +191,8 @@ impl Garbage {
     }
 }
 
-/// Whether the cluster has had more writers than crashes alone lead to, which is two epochs for
-/// each member.
+/// Whether the cluster has had more than two writers for each member. Up to two are normal, because
+/// a node that crashes alternates between two epochs.
 fn is_aged(facts: Facts) -> bool {
     facts.versions().may().keys().nth(2 * facts.view.members().count()).is_some()
 }

@@ -26,7 +26,7 @@ fn leave_tombstone(around: &mut Fixture, name: &[u8], ms: u64) {
     }
 }
 
-/// Does the housekeeping of these seconds. Returns the effects of the absence.
+/// Runs the housekeeping once for each of these seconds. Returns the effects of `review_absence`.
 fn run_housekeeping(
     part: &mut Garbage,
     around: &mut Fixture,

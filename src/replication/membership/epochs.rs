@@ -1,4 +1,9 @@
-//! Chooses the epoch in which this node writes after a start, and ends its earlier epochs (R1).
+//! Chooses the epoch in which this node writes after a start, and ends its earlier epochs.
+//!
+//! A node writes as a *replica*: its node id and an *epoch*. Counts of one replica merge by
+//! maximum. So a node may reuse an epoch only if no other node has more batches of it (R1). An
+//! epoch is *open* while that is in doubt, and *closed* otherwise. An *abandoned* epoch is never
+//! reused.
 
 use super::Membership;
 use crate::batch_logs::BatchLogs;
@@ -10,8 +15,12 @@ use crate::wire::{PayloadOrigin, VersionVector, vector};
 use headcount_store::Keyspace;
 
 impl Membership {
-    /// Writes in the proposed epoch once all members agree, or in a fresh one if that takes too
-    /// long. A node that `is_catching_up` keeps no client waiting by that, and is more patient.
+    /// Decides whether this node reuses the earlier epoch that it has proposed at its start. It
+    /// does so once all members have admitted it, and none has more of that epoch. If that takes
+    /// too long, the node takes a fresh epoch.
+    ///
+    /// A node that `is_catching_up` refuses clients anyway. Once all members have admitted it, it
+    /// waits for their reports without a time limit.
     pub(crate) fn settle_epoch(
         &mut self,
         keyspace: &Keyspace,
@@ -26,7 +35,8 @@ impl Membership {
         let (reports, me) = (self.reports(peers, logs), self.identity.replica());
         let is_admitted = peers.values().all(|peer| peer.outgoing_id().is_some());
         let is_agreed = is_admitted && reports.agreed() && reports.has_all_of(me);
-        // The members' reports follow the batches that they have kept for this node.
+        // A member's first report arrives only after the backlog of batches that it has kept for
+        // this node, which can take long.
         let is_replaying = peers.values().any(|peer| !peer.has_reported_on_connection());
         if is_admitted && is_replaying && !is_agreed && is_catching_up {
             return effects;
@@ -50,9 +60,12 @@ impl Membership {
         effects
     }
 
-    /// Closes an epoch of an earlier boot if no member has more of it than this node. Drops an
-    /// abandoned epoch once all members have as much of it as this node. If the node `retires`
-    /// epochs, it abandons all earlier ones.
+    /// Reviews each epoch in which an earlier boot of this node has written:
+    ///
+    /// - If `retires` is set, the epoch is abandoned, so that its counts can be folded.
+    /// - An epoch that is not abandoned is closed if no member has more of it than this node.
+    /// - An abandoned epoch is dropped from the list once all members have as much of it as this
+    ///   node.
     pub(crate) fn review_epochs(&mut self, peers: &PeerTable, logs: &BatchLogs, retires: bool) {
         let earlier = self.identity.earlier_batch_logs();
         if earlier.is_empty() || !self.reports(peers, logs).settled() {
@@ -70,8 +83,8 @@ impl Membership {
         }
     }
 
-    /// Describes the origin of a key in a backup, whose state has all of `holds` and nothing beyond
-    /// `may`.
+    /// Describes where the state of a key in a backup comes from. The state includes all batches of
+    /// `holds`, and nothing from a batch beyond `may`.
     pub(crate) fn origin_of_backup(
         &mut self,
         holds: VersionVector,
@@ -83,8 +96,10 @@ impl Membership {
             // epoch: restoring the backup would then hide its new counts.
             self.identity.set_open(true);
         }
-        // A new node may admit this one before it hears of its removal. If the backup named that
-        // node, the node would take itself for a survivor of the data, and refuse the backup.
+        // The backup leaves out members that have refused this node and do not have its keys. Such
+        // a member may be new, and may have admitted this node before it heard of this node's
+        // removal. If the backup named that member, the member would assume that it has the
+        // backup's data already, and refuse to merge the backup.
         let mut met = self.view.incarnations();
         met.retain(|(node, _)| !self.admission.judges_without_keys.contains(node));
         PayloadOrigin { may: vector::beyond(may, &holds), holds, met }

@@ -1,4 +1,8 @@
 //! Decides whether a node that connects may be a peer, and learns from its greeting.
+//!
+//! In a handshake each node judges whether the data of the two may merge (R8). If not, the node
+//! that was dialled sends its *verdict* to the dialler. The node that gives a verdict is its
+//! *judge*.
 
 use super::Membership;
 use crate::batch_logs::{BatchLogs, Cluster};
@@ -15,8 +19,9 @@ impl Membership {
         self.identity.greeting(clients, self.view.incarnations(), lineage)
     }
 
-    /// Opens this node's epoch, and returns whether the log durably says so. Until it does, this
-    /// node must not connect with peers. Nor must a node that is giving up its data.
+    /// Opens this node's epoch, which records that peers may get batches of it that a crash takes
+    /// from this node. Returns whether this node may connect with peers. It may not until that
+    /// record is durable, or while it is giving up its data.
     pub(crate) fn prepare_to_connect(&mut self, logs: &BatchLogs) -> bool {
         if self.is_giving_up() {
             return false;
@@ -35,9 +40,14 @@ impl Membership {
         self.admission.judge(self.reports(peers, logs), peer)
     }
 
-    /// Refuses a node that is not in this node's view, if one of the two may have been removed
-    /// without the other knowing. The other one would merge the removed node's data. While this
-    /// node `is_joining`, its view may lack the cluster's removals.
+    /// Refuses a node that is not in this node's view, if a removed node's data could otherwise be
+    /// merged. There are two cases:
+    ///
+    /// - This node stays out because it was removed. The other node may not have heard of the
+    ///   removal, and would merge this node's data.
+    /// - This node has given up its data and `is_joining` again, and the other node is a former
+    ///   peer. That peer may have been removed, too, and this node would fetch the same data from
+    ///   it.
     pub(crate) fn check_newcomer(
         &self,
         peer: &Greeting,
@@ -56,7 +66,8 @@ impl Membership {
         }
     }
 
-    /// Records this node's verdict on a node that it has dialled.
+    /// Records this node's verdict on a node that it has dialled. If this node has found that it
+    /// lacks deletions which the other node has collected, the next tick acts on that.
     pub(crate) fn note_judged_acceptor(&mut self, peer: Greeting, verdict: &Verdict) {
         if verdict.judge_lacks {
             self.admission.note_lacking(self.settings().incarnation, peer);
@@ -72,7 +83,8 @@ impl Membership {
     ) -> Effects {
         let mut effects = Effects::default();
         self.admission.note_judged(peer.node, verdict, now);
-        // Only a dialler acts on a verdict, so this node has to dial that one in turn.
+        // This node lacks deletions that the dialler has collected. A node acts on that only when
+        // it has dialled itself, so this node dials the other one in turn.
         if verdict.judge_lacks && verdict.objection.is_none() {
             effects.push(PeerEffect::Dial(peer.node, peer.address.clone()));
         }
@@ -84,8 +96,9 @@ impl Membership {
         self.admission.note_verdict(verdict);
     }
 
-    /// Learns from the greeting of a member what its data descends from, and what its group has
-    /// collected. That may show that other peers have old data.
+    /// Learns from a member's greeting where that member's data comes from, and which deletions its
+    /// group has collected. If another peer turns out to lack these deletions, this node hangs up
+    /// on it.
     pub(crate) fn learn_lineage(
         &mut self,
         greeting: &Greeting,
@@ -115,8 +128,9 @@ impl Membership {
         self.follow_detector(now)
     }
 
-    /// Closes the connections with a node of this group if its report shows that it has old state.
-    /// That node was admitted before this one knew what was collected, and is judged again.
+    /// Closes the connections with a node of this group if its version report shows that it lacks
+    /// deletions which were collected. This node has admitted that node before it knew of these
+    /// deletions. The next handshake judges that node again.
     pub(crate) fn hang_up_if_old(
         &self,
         node: NodeId,
@@ -140,14 +154,15 @@ impl Membership {
         effects
     }
 
-    /// Records that this node has fetched the data of a peer, which has these origins.
+    /// Records that this node has fetched all data of a peer. The `origins` identify that data:
+    /// each is the incarnation with which some node started empty.
     pub(crate) fn note_fetched(&mut self, origins: &[u64]) {
         self.admission.provenance.note_fetched(origins);
     }
 
-    /// Records what the members have confirmed of all that was `collected`, except those that are
-    /// `fenced_off`. Call this after each step of the collector, so that both are in one record
-    /// group.
+    /// Records which members have confirmed the batches whose deletions were `collected`. The
+    /// members that are `fenced_off` were not asked, and are left out. Call this after each step of
+    /// the collector, so that the step and this record reach the disk in one record group.
     pub(crate) fn review_confirmed(
         &mut self,
         (collected, fenced_off): (&VersionVector, &[NodeId]),

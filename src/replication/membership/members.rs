@@ -14,7 +14,8 @@ use std::collections::BTreeSet;
 /// How long a member has to be away before it is removed because another node runs at its address.
 /// A member that has moved to another address connects sooner.
 const REPLACED_AFTER_MS: u64 = 60_000;
-/// The time after which an absent member is removed whose vote on removals a new node has taken.
+/// An absent member is removed this long after a new node has taken its place among the *electors*,
+/// the nodes whose majority may remove members.
 const DISPLACED_AFTER_MS: u64 = 7 * 24 * 3_600_000;
 
 impl Membership {
@@ -36,7 +37,8 @@ impl Membership {
         let before = self.view.get(node).cloned();
         let is_changed = self.view.merge(entry);
         let Some(after) = self.view.get(node).filter(|_| is_changed) else { return false };
-        // A former member may have more of this node's open epochs, and will not be asked.
+        // A former member may have batches of this node's open epochs that this node lacks. It can
+        // no longer be asked for them, so these epochs must never be reused (R1).
         if !after.is_member() || after.removed > before.as_ref().map_or(0, |it| it.removed) {
             self.identity.abandon_open_epochs();
         }
@@ -88,28 +90,36 @@ impl Membership {
         effects
     }
 
-    /// Takes over from a peer's version report which nodes vote on removals.
+    /// Learns from a peer's version report which nodes are the electors, whose majority may remove
+    /// members.
     pub(crate) fn learn_electorate(&mut self, report: &VersionReport) {
         let electorate = &report.departures.departures.electorate;
         self.view.merge_departures(electorate, &report.displaced_minutes.0);
     }
 
-    /// Records it if all members have reported under this node's view.
+    /// Records the current members as those that last agreed on the view, once each of them has
+    /// sent a version report that names this node's view.
     pub(crate) fn review_agreement(&mut self, peers: &PeerTable, logs: &BatchLogs) {
         if !self.view.is_quorum() && self.reports(peers, logs).agreed() {
             self.view.note_agreed();
         }
     }
 
-    /// Lets new members take over the votes on removals from absent ones.
+    /// Lets new members take the places of absent ones among the electors, whose majority may
+    /// remove members.
     pub(crate) fn review_electorate(&mut self, peers: &PeerTable, now: Now) {
         self.view.count_displaced_time(now.mono_ms);
         let report_of = |node| peers.get(&node).filter(|it| it.is_up())?.departure_report();
         self.view.review_electorate(|node| Some(&report_of(node)?.departures.electorate));
     }
 
-    /// Removes absent members that other nodes have replaced, at their address or in the
-    /// electorate, and those that have been away for longer than `node-forget-after`.
+    /// Removes each absent member for which one of these is true, provided that this node is on the
+    /// side of a partition that may remove members:
+    ///
+    /// - Another node runs at the member's address.
+    /// - A new node has taken the member's place among the electors, `DISPLACED_AFTER_MS` ago or
+    ///   more.
+    /// - The member has been away for longer than `node-forget-after`.
     pub(crate) fn remove_missing(&mut self, peers: &PeerTable, now: Now) -> Effects {
         let mut effects = Effects::default();
         let up = peers.iter().filter(|(_, peer)| peer.is_up()).map(|(node, _)| *node);

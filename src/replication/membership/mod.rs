@@ -78,7 +78,8 @@ impl Membership {
         effects
     }
 
-    /// Continues the count of connections of the membership `before` the data was loaded.
+    /// Takes over the count of connections from `before`, the membership that this node had until
+    /// its data was loaded.
     pub(crate) fn succeed(&mut self, before: &Membership) {
         self.identity.continue_count(&before.identity);
     }
@@ -121,7 +122,8 @@ impl Membership {
         self.settings().is_alone() && self.view.others().next().is_none()
     }
 
-    /// This node and its `peers`, for the batch logs.
+    /// Bundles this node's identity and view with its `peers`, as the methods of `BatchLogs` need
+    /// them.
     pub(crate) fn cluster<'a>(&'a self, peers: &'a PeerTable) -> Cluster<'a> {
         Cluster { identity: &self.identity, view: &self.view, peers }
     }
@@ -148,7 +150,8 @@ impl Membership {
         &self.admission.provenance
     }
 
-    /// Whether this node was admitted although it lacks what another group has collected.
+    /// Whether this node's data lacks deletions whose tombstones another group has collected. Its
+    /// own group has admitted it all the same.
     pub(crate) fn lacks_in_other_groups(&self) -> bool {
         self.admission.lacks_in_other_groups
     }
@@ -158,7 +161,8 @@ impl Membership {
         self.admission.standoff(now)
     }
 
-    /// When this boot has given up keys, if it has.
+    /// When this node has given up its keys because the cluster refused them; `None` if that has
+    /// not happened since the process started.
     pub(crate) fn gave_up_ms(&self) -> Option<UnixMs> {
         self.admission.gave_up_ms
     }

@@ -1,5 +1,8 @@
-//! Decides when this node's data stops being that of a member: at a shutdown that ends the
-//! membership, at CLUSTER RESET, and when the cluster refuses the data as old (R8).
+//! Decides when this node stops being a member with its present data. That happens at a shutdown
+//! after CLUSTER LEAVE, at CLUSTER RESET, and when the cluster refuses the data as old (R8).
+//!
+//! An *incarnation* is the identity under which the members know a node's data. A node that gives
+//! up its data, or has started from an old copy of it, continues as a new incarnation.
 
 use super::Membership;
 use crate::admission::{Decision, OwnData, Provenance};
@@ -29,22 +32,25 @@ pub(super) enum Departure {
         hard: bool,
         last: u64,
     },
-    /// The node starts empty, in the incarnation `next` or later, once its files are set aside.
+    /// The cluster has refused this node's data. Once its files are set aside, the node starts
+    /// empty, as the incarnation `next` or a later one.
     GivingUp {
         next: u64,
         awaits_files: bool,
     },
 }
 
-/// A change of this node's identity, in which all parts of the engine take part.
+/// A change of this node's identity. The engine has to tell all of its parts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Restart {
-    /// The node stops serving, and calls [`Membership::renew`] with this incarnation.
+    /// The node keeps its data, and continues as this incarnation or a later one. The engine stops
+    /// serving clients, and calls [`Membership::renew`].
     Renew(u64),
-    /// The node stops serving until its files are set aside.
+    /// The node gives up its data. It stops serving clients, and waits until its files are set
+    /// aside.
     GiveUp,
-    /// The node calls [`Membership::start_from_scratch`]. After `is_reset` it dials nobody, and
-    /// otherwise it joins its cluster again.
+    /// The node starts empty, by [`Membership::start_from_scratch`]. If `is_reset`, the cause is
+    /// CLUSTER RESET, and the node dials nobody. Otherwise it joins its cluster again.
     FromScratch { is_reset: bool },
 }
 
@@ -64,8 +70,8 @@ impl Membership {
         matches!(self.departure, Some(Departure::GivingUp { awaits_files: true, .. }))
     }
 
-    /// Reports that all that this node has is in files which it will not touch again, so that it
-    /// can start empty.
+    /// Reports that the files with this node's data have been set aside, so that the node can start
+    /// empty without destroying them.
     pub fn note_files_aside(&mut self) {
         if let Some(Departure::GivingUp { awaits_files, .. }) = &mut self.departure {
             *awaits_files = false;
@@ -88,8 +94,9 @@ impl Membership {
         effects
     }
 
-    /// Acts on the verdicts of other nodes, and returns the restart that is due. The caller carries
-    /// it out, and asks again.
+    /// Acts on the verdicts by which other nodes have refused this one, and returns the restart
+    /// that is due, if any. The caller carries out the restart, and calls this again until none is
+    /// due.
     pub(crate) fn next_restart(
         &mut self,
         keyspace: &Keyspace,
@@ -110,7 +117,8 @@ impl Membership {
         let is_reset = match self.departure {
             Some(Departure::GivingUp { awaits_files: false, .. }) => Some(false),
             Some(Departure::Reset { due_ms, last, .. }) => {
-                // Each peer receives the reset only after the batches that are queued for it.
+                // The message that this node leaves is queued after its batches. So a peer that
+                // still lacks batches gets more time.
                 let lags = peers.iter().any(|(node, peer)| {
                     peer.is_up() && logs.lacks_none_upto(self.cluster(peers), *node, peer) < last
                 });
@@ -135,7 +143,8 @@ impl Membership {
         let next = now.wall_ms.get().max(verdict.latest.saturating_add(1));
         let cluster = Cluster { identity: &self.identity, view: &self.view, peers };
         let decision = self.admission.decide(cluster.reports(&logs.versions), data, verdict, now);
-        // A removed node hears from its group only if it dials that itself.
+        // Members do not dial a removed node. To get the verdicts of its own group, this node has
+        // to dial the members that the verdict names.
         for entry in verdict.members.iter().filter(|it| it.node != self.view.me()) {
             let is_unknown = !entry.address.is_empty() && self.view.get(entry.node).is_none();
             if is_unknown && decision != Decision::Nothing {
@@ -165,7 +174,8 @@ impl Membership {
                 self.admission.gave_up_ms = has_keys.then_some(now.wall_ms);
                 let awaits_files = has_keys && logs.journal.is_some();
                 self.departure = Some(Departure::GivingUp { next, awaits_files });
-                // The empty node must not fetch from others that the judge refuses, too.
+                // Once empty, this node must not fetch the same old data from nodes that the judge
+                // refuses, too. So it takes over the judge's criteria for refusing them.
                 self.admission.provenance.confirmed.clone_from(&verdict.lineage.confirmed);
                 self.admission.former_peers = self.view.incarnations();
                 self.admission.former_peers.retain(|(node, _)| verdict.lineage.excludes(*node));
@@ -177,8 +187,10 @@ impl Membership {
     }
 
     /// Continues with the same data as a new incarnation, which has confirmed nothing. The node
-    /// never returns to an earlier epoch, of which others may have more (R1). Also returns the slot
-    /// map in which the new incarnation belongs to its group.
+    /// never returns to an earlier epoch, because other nodes may have more batches of it (R1).
+    ///
+    /// Returns a slot map that assigns the new incarnation to this node's group. The caller has to
+    /// merge that map.
     pub(crate) fn renew(
         &mut self,
         next: u64,
