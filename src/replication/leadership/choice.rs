@@ -1,4 +1,6 @@
-//! Keeps the roster up to date, chooses the node that this one follows, and announces that choice.
+//! Chooses the node that this one follows as its primary, and announces that choice. Each such
+//! *review* also rebuilds the *roster*: the published list of the members, which says who is alive
+//! and who is the primary.
 
 use super::Leadership;
 use crate::caller::Now;
@@ -30,10 +32,10 @@ pub(super) struct Review {
     pub(super) urgent_ms: Option<MonoMs>,
     last_ms: MonoMs,
     has_silent_peer: bool,
-    /// Digests of the connections, the view and the slot map, and this node's service. A change of
-    /// any makes a review due.
+    /// What the last review depended on: digests of the connections, the view and the slot map, and
+    /// whether this node serves clients. A change of any of them makes a review due.
     inputs: ([u64; 3], Service),
-    /// When a script last kept the engine from the keys.
+    /// When a tick last ran beside a script, and so could not lock the keys.
     pub(super) script_ms: MonoMs,
     /// Whether this node was stalled for so long that another may have replaced it.
     pub(super) was_frozen: bool,
@@ -118,8 +120,8 @@ impl Leadership {
         is_due && !facts.settings().is_alone()
     }
 
-    /// Chooses the primary from the peers' latest contacts, and takes the role that follows from
-    /// that choice. No script may run.
+    /// Chooses the primary, based on which peers are alive and what they have announced. This node
+    /// then becomes that primary or follows it, and publishes the new roster. No script may run.
     pub(crate) fn review(
         &mut self,
         keyspace: &Keyspace,
@@ -151,7 +153,8 @@ impl Leadership {
         let followers = self.count_followers(&peers, facts, now);
         self.role.set_followers(followers);
         self.follow(choice.filter(|it| it.node != me), &peers);
-        // Followers that did not know of a tenure could leave it before its replies are confirmed.
+        // This node claims to be the primary as soon as its tenure is established. Without that
+        // claim, its followers could choose another node before they have confirmed its replies.
         let is_established = self.quorum.tenure.as_ref().is_some_and(Tenure::is_established);
         self.election.note(me, choice, !self.settings.is_wanted || is_established, now.mono_ms);
         if is_me(choice) {
@@ -186,13 +189,17 @@ impl Leadership {
         effects
     }
 
-    /// Returns a member that this node refuses, and that therefore chooses a primary of its own.
+    /// Returns a member of release 0.5.0 that this node refuses (see `refuses`), if there is one.
+    /// That member does not hear of this node, and so chooses a primary of its own.
     pub(super) fn refused(&self, facts: Facts) -> Option<NodeId> {
         facts.peers.iter().find(|(_, peer)| self.refuses(peer)).map(|(node, _)| *node)
     }
 
-    /// Hangs up on the members that this node refuses. It misses what their primary writes, so
-    /// under a later quorum its vote counts only together with theirs.
+    /// Hangs up on the members of release 0.5.0 that this node refuses.
+    ///
+    /// Such a member may act as a primary, whose writes this node misses. So this node records that
+    /// it may lack writes. If `primary-quorum` is turned on later, its vote then establishes a
+    /// tenure only together with the votes of all other voters.
     fn refuse_peers(&mut self, facts: Facts, effects: &mut Effects) {
         for (&node, _) in facts.peers.iter().filter(|it| it.1.is_connected() && self.refuses(it.1))
         {
@@ -253,7 +260,8 @@ impl Leadership {
             || self.lacks_voters(&peers, facts) && !is_served && facts.is_serving
             || refused.is_some() && !self.role.is_held();
         self.role.set_lacks_quorum(lacks_quorum);
-        // A follower leaves that refusal to the primary, which may still answer reads.
+        // If too few voters have working disks, a follower only reports that in the roster. It
+        // still forwards requests, because the primary may be able to answer reads.
         let lacks_quorum = lacks_quorum || choice.is_some() && self.lacks_disks(&peers, facts);
         self.roster = Roster {
             voters: voters.cloned().unwrap_or_default(),
@@ -266,7 +274,8 @@ impl Leadership {
     }
 
     fn condition(&self, peers: &[&RosterEntry], facts: Facts, now: Now) -> Condition {
-        // A primary lacks no write that it has to order, however late its peers' own writes are.
+        // Old data does not count against the current primary. It has all writes to the keys of
+        // `primary-prefix`, even if its peers' writes to other keys arrive late.
         let is_old = self.review.is_data_old && !self.election.is_incumbent();
         if self.own_service() == Service::Ending || self.leaving.is_some() {
             Condition::Stopping
@@ -314,13 +323,14 @@ fn list_others(facts: Facts) -> Vec<RosterEntry> {
     facts.peers.iter().map(entry).collect()
 }
 
-/// The lowest seniority that ranks after a node with this service.
+/// The lowest seniority that ranks after a node with this `service`. A *seniority* orders the nodes
+/// by when they began to serve clients: the lower number ranks first.
 fn after(service: Service) -> u64 {
     if let Service::Since(seniority) = service { seniority.saturating_add(1) } else { 0 }
 }
 
-/// A seniority after that of all peers, whatever their clocks say. It is not before this node's
-/// wall clock either.
+/// A seniority that ranks this node after all peers of its group, whatever their clocks say. It is
+/// at least the present time of this node's wall clock.
 fn last_seniority(facts: Facts, now: Now) -> u64 {
     facts.group_peers().map(|peer| after(peer.service())).fold(now.wall_ms.get(), u64::max)
 }

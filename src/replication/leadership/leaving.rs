@@ -1,10 +1,12 @@
 //! Takes this node out of the cluster without a loss of keys or of a majority (CLUSTER LEAVE).
 //!
-//! A node that is leaving still serves clients, but announces itself as the worst candidate. So a
-//! peer takes over the role of the primary, and that one drops the node from the voters (Q5). At
-//! its shutdown the node ends its membership, provided that nothing depends on it any more.
-//! Otherwise it stays a member, as after any shutdown. A node that is not shut down in time takes
-//! its part again, so an interrupted `headcount leave` does not cost its group a voter.
+//! A node that is leaving still serves clients, but announces itself as the worst candidate. If it
+//! is the primary, a peer therefore takes over. The primary then drops the node from the voters
+//! (Q5).
+//!
+//! At its shutdown the node ends its membership, provided that nothing depends on it any more.
+//! Otherwise it stays a member, as after any shutdown. A node that is not shut down in time becomes
+//! an ordinary member again, so an interrupted `headcount leave` does not cost its group a voter.
 
 use super::Leadership;
 use crate::caller::Now;
@@ -51,11 +53,11 @@ pub enum LeaveWait {
     Data,
 }
 
-/// What CLUSTER LEAVE has begun.
+/// The state of a CLUSTER LEAVE that is in progress.
 pub(super) struct Leaving {
     /// The batches that this node held at the beginning, which a peer has to confirm.
     held: VersionVector,
-    /// When the node takes its part again, unless its shutdown has begun.
+    /// When the node becomes an ordinary member again, unless its shutdown has begun by then.
     expires_at_ms: MonoMs,
 }
 
@@ -65,8 +67,8 @@ impl Leadership {
         self.leaving.is_some()
     }
 
-    /// Lets this node be leaving for the next `for_ms`. If the node was not leaving yet, the caller
-    /// has just drained the store.
+    /// Begins CLUSTER LEAVE, or extends it, so that it expires in `for_ms`. To begin it, the caller
+    /// must have drained the store just before.
     pub(crate) fn leave_within(&mut self, for_ms: u64, facts: Facts, now: Now) {
         let held = self.leaving.take().map(|it| it.held).unwrap_or_else(|| {
             tracing::warn!("This node is leaving: it will end its membership when it shuts down");
@@ -94,7 +96,7 @@ impl Leadership {
         self.review_soon(now);
     }
 
-    /// Whether the member with this address of its cluster port is leaving the cluster.
+    /// Whether the member whose cluster port has this address is leaving the cluster.
     pub fn is_leaving_at(&self, address: &str) -> bool {
         self.roster.others().any(|it| it.address == address && it.is_leaving())
     }
@@ -117,7 +119,9 @@ impl Leadership {
         self.leave_wait(keyspace, &successors, false, facts).is_none()
     }
 
-    /// Returns the nodes that can take over from this one. Any node can if the group has no slots.
+    /// Returns the nodes that can take over from this one: the connected nodes of its group that
+    /// have all data and are not leaving. If the group has no slots, nodes of any group qualify,
+    /// whatever data they have.
     pub(crate) fn successors(&self, facts: Facts) -> Result<Vec<NodeId>, LeaveRefusal> {
         let (group, roster, keeps_slots) =
             (&facts.settings().group, &self.roster, keeps_slots(facts));
@@ -138,8 +142,9 @@ impl Leadership {
         if fit.is_empty() { Err(LeaveRefusal::NoSuccessor(group.clone())) } else { Ok(fit) }
     }
 
-    /// What this node has yet to hand over to one of its `successors`. If it `needs_disk`, that
-    /// successor has to store the data.
+    /// Returns what this node has yet to hand over before it may leave, or `None` if nothing is
+    /// left. One of the `successors` has to confirm this node's data. If `needs_disk` is set, that
+    /// successor must have the data on disk.
     pub(crate) fn leave_wait(
         &self,
         keyspace: &Keyspace,
@@ -171,7 +176,8 @@ fn keeps_slots(facts: Facts) -> bool {
     facts.view.slot_map().ranges().any(|it| it.assignment.is_kept_by(&facts.settings().group))
 }
 
-/// Whether a peer reports to have these batches, and on its disk if it `needs_disk`.
+/// Whether a peer's version report covers these `batches`. If `needs_disk` is set, only the batches
+/// that the peer holds durably count.
 fn is_held_by(facts: Facts, node: NodeId, batches: &VersionVector, needs_disk: bool) -> bool {
     let Some(report) = facts.reports().of(node) else { return false };
     let mut held = report.holds.clone();

@@ -13,7 +13,9 @@ use headcount_base::{NodeId, is_planted};
 use headcount_store::Keyspace;
 
 impl Leadership {
-    /// The majorities that a primary of this group needs.
+    /// The sets of voters of which a primary of this group needs a majority each. There are two
+    /// sets while the voters change. Voters that have left the cluster do not count. If no voters
+    /// are stored, the members of the group take their place.
     pub(super) fn majorities(&self, facts: Facts) -> Majorities {
         let mut sets = self.quorum.voters.sets.clone();
         let has_left =
@@ -39,8 +41,14 @@ impl Leadership {
         self.needs_quorum() && !self.majorities(facts).are_met_by(is_alive)
     }
 
-    /// Keeps a tenure that needs a majority, hands it over, or abandons it. A tenure that `is_kept`
-    /// ends only if the majority is lost or about to stop.
+    /// Decides what becomes of this node's tenure under `primary-quorum`. `is_kept` says whether
+    /// the node wants to stay the primary.
+    ///
+    /// - The tenure is abandoned if it has lost its majority, or if its hand-over takes too long.
+    /// - It is handed over if it is not kept, or if it needs followers that are about to shut down.
+    ///   Commands stop, and a last probe has their replies confirmed. A tenure of which no probe
+    ///   was ever confirmed is abandoned instead.
+    /// - Otherwise it continues, and the followers that want to shut down are told that they may.
     pub(super) fn review_majority(
         &mut self,
         keyspace: &Keyspace,
@@ -76,8 +84,11 @@ impl Leadership {
         effects
     }
 
-    /// Records it once this node has the votes and the data of all `peers`. No pop of an earlier
-    /// primary can arrive after that, so the store need not record which elements it removes (Q7).
+    /// Sets `has_fetched_all` once this node has the votes and the data of all `peers`.
+    ///
+    /// Until then, a blocking pop of an earlier primary may still arrive, and its element may have
+    /// to be returned. So the store records which elements this primary removes, in order not to
+    /// return those (Q7). After that, it can stop recording them.
     fn note_if_all_are_fetched(&mut self, peers: &[&RosterEntry], facts: Facts) {
         let Some(tenure) = self.quorum.tenure.as_mut().filter(|it| !it.has_fetched_all) else {
             return;
@@ -87,15 +98,19 @@ impl Leadership {
             let is_passed = |data: &Barrier| data.is_passed(facts.versions().holds(), compared_ms);
             tenure.has_vote_of(it.node) && tenure.data_of(it.node).is_some_and(is_passed)
         };
-        // The pops of a removed node can still arrive through others, and it does not vote.
+        // A former member sends no vote, but its pops can still arrive through other nodes.
         let is_none_removed = facts.view.count_known() == facts.view.members().count();
         tenure.has_fetched_all =
             tenure.is_established() && is_none_removed && peers.iter().all(is_fetched);
     }
 
-    /// Whether this node, as a primary, has merged all that a follower had when it voted. The
-    /// follower may be a deposed primary. Its late writes must not arrive during a hand-over,
-    /// because only a primary that serves keeps them from hiding answered ones (Q9).
+    /// Whether this node, as the primary, has merged all data that the follower `node` had when it
+    /// voted. The primary hands its role to that follower only then. The result is true if this
+    /// node has no established tenure under `primary-quorum`.
+    ///
+    /// The follower may be a deposed primary with writes that were never answered. When these *late
+    /// writes* are merged, they could hide writes that were answered. Only a primary that is
+    /// serving prevents that (Q9), so they must not arrive during the hand-over.
     pub(super) fn has_late_writes_of(
         &mut self,
         node: NodeId,
@@ -109,8 +124,8 @@ impl Leadership {
         })
     }
 
-    /// Whether no majority has answered for too long. The limit is longer if a majority has working
-    /// disks, because those nodes may only be busy.
+    /// Whether no majority has confirmed this node's tenure for too long. The limit is longer while
+    /// a majority is alive and has working disks, because those nodes may only be busy.
     pub(super) fn is_tenure_overdue(&self, peers: &[&RosterEntry], facts: Facts, now: Now) -> bool {
         let Some(tenure) = self.quorum.majority_tenure() else { return false };
         let counts = |node| !tenure.is_established() || tenure.has_vote_of(node);
@@ -135,8 +150,9 @@ impl Leadership {
         }
     }
 
-    /// Drops the voters once most nodes follow a primary that needs no majority. Nobody would keep
-    /// the voters up to date until `primary-quorum` is set again.
+    /// Clears the stored voters once most nodes follow a primary that runs without
+    /// `primary-quorum`. Such a primary does not update the voters, so they could be out of date
+    /// when the setting is turned on again.
     pub(super) fn drop_unused_voters(&mut self, choice: Option<Choice>, peers: &[&RosterEntry]) {
         let needs_majority = |it: &&RosterEntry| {
             it.candidacy.is_some_and(|it| it.tenure.is_some() && !it.without_quorum.is_current)
@@ -152,8 +168,8 @@ impl Leadership {
         }
     }
 
-    /// Makes voters of the nodes that follow, and drops those that are leaving or are no members
-    /// any more.
+    /// Takes a step towards the voters that this primary wants. A node that follows the primary
+    /// becomes a voter. A voter that is leaving, or is no longer a member, is dropped.
     fn change_voters(&mut self, peers: &[&RosterEntry], facts: Facts) {
         let me = facts.settings().node;
         let Some(tenure) = &mut self.quorum.tenure else { return };
@@ -163,8 +179,9 @@ impl Leadership {
         let is_new = |it: &RosterEntry| {
             !is_voter(it.node) && it.is_online() && it.supports(me) && tenure.has_vote_of(it.node)
         };
-        // A node that comes back without its data has another id. Its old ones would soon be the
-        // majority, so each new voter takes the place of a lost one.
+        // A node that comes back without its data has a new id, and its old id stays among the
+        // voters as a lost node. After a few such restarts, the lost voters would be the majority.
+        // So each new voter takes the place of a lost one.
         let new = peers.iter().filter(|it| is_new(it)).count() + usize::from(!is_voter(me));
         let lost = peers.iter().filter(|it| is_voter(it.node) && !it.is_alive()).skip(new);
         let present = peers.iter().filter(|it| is_voter(it.node) && it.is_alive() || is_new(it));
@@ -178,8 +195,9 @@ impl Leadership {
         }
     }
 
-    /// Whether the group of a member would lack a majority of its voters without that member. A
-    /// removal cannot change that, because the old voters have to agree to the new ones (Q5).
+    /// Whether the group of `node` would lack a reachable majority of its voters without that node.
+    /// Removing the node would not help, because a majority of the old voters has to agree to any
+    /// change of the voters (Q5).
     pub fn is_needed_for_majority(&self, node: NodeId) -> bool {
         let member = self.roster.member(node).filter(|_| self.needs_quorum());
         let Some((member, me)) = member.zip(self.roster.entries.first()) else { return false };

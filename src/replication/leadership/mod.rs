@@ -1,10 +1,17 @@
 //! Leadership: which node is the primary of this node's group, and when this node may act as one.
 //!
 //! Each node *chooses* the best node that is alive. A node that chooses itself announces a
-//! *tenure*. Each node that has chosen it stops acting as the primary, and sends a *vote* that
-//! names its data. The tenure begins once its node has the data of its voters. Without
-//! `primary-quorum` these are the connected nodes. With it they are a majority, which also has to
-//! confirm each reply.
+//! *tenure*, a period in which it wants to be the primary. A node that has chosen another node
+//! *follows* it: the follower stops acting as the primary, and sends a *vote* for the tenure. The
+//! vote names the data that the follower has.
+//!
+//! The tenure is *established*, and its node may act as the primary, once that node has enough
+//! votes and the data that they name:
+//!
+//! - Without `primary-quorum`, it needs the votes of all connected nodes of the group.
+//! - With `primary-quorum`, it needs those of a majority of the *voters*, a stored set of the
+//!   group's nodes. A majority also has to confirm each reply, which the primary asks for with a
+//!   *probe*.
 //!
 //! | file | decides |
 //! |---|---|
@@ -73,7 +80,8 @@ impl Leadership {
         self.settings.is_wanted
     }
 
-    /// Whether a primary may be waiting for this node to confirm its probes.
+    /// Whether this node has voted for a primary under `primary-quorum`. That primary may be
+    /// waiting for this node to confirm its probes.
     pub fn has_vote(&self) -> bool {
         self.quorum.follower.as_ref().is_some_and(|it| it.is_for_majority)
     }
@@ -134,7 +142,8 @@ impl Leadership {
 
 /// What the engine asks and reports.
 impl Leadership {
-    /// Takes over from `before` the data was loaded all that callers have set or hold.
+    /// Takes over the notices, the settings and the handle to the role from `before`, the state
+    /// that this node had until its data was loaded.
     pub(crate) fn succeed(&mut self, before: Leadership) {
         (self.notices, self.role) = (before.notices.unconnected(), before.role);
         self.configure(before.settings);
@@ -149,8 +158,9 @@ impl Leadership {
         self.settings.is_wanted && self.settings.needs_quorum
     }
 
-    /// Whether this node has to refuse a peer, because they cannot hand the keys of
-    /// `primary-prefix` over to each other. A node of 0.5.0 asks for votes only under a quorum.
+    /// Whether this node has to refuse a peer of release 0.5.0. That release asks for votes only
+    /// under `primary-quorum`. Without that setting, the two nodes could not hand the keys of
+    /// `primary-prefix` over to each other.
     pub(crate) fn refuses(&self, peer: &PeerState) -> bool {
         peer.has_oldest_version()
             && !self.settings.needs_quorum
@@ -162,12 +172,14 @@ impl Leadership {
         self.needs_quorum().then_some(&self.settings.prefixes)
     }
 
-    /// Whether a confirmation waits until this node's drains beyond `stored` are on disk.
+    /// Whether the confirmation of a probe waits for this node's disk. `stored` is the last drain
+    /// that is on disk.
     pub(crate) fn awaits_disk(&self, stored: u64) -> bool {
         self.quorum.stored_by > stored
     }
 
-    /// Records that a tick begins, perhaps after a `stall` in which peers have replaced this node.
+    /// Records that a tick begins. `stall` is set if this node was stalled for so long that its
+    /// peers may have chosen another primary.
     pub(crate) fn begin_tick(&mut self, stall: Option<LongStall>, now: Now) {
         self.stay_if_overdue(now);
         if stall.is_some() {
@@ -178,13 +190,15 @@ impl Leadership {
         self.quorum.probe_ms = None;
     }
 
-    /// Records that a script keeps this tick from the keys, so that no role can change.
+    /// Records that a script is running in this tick. No probe can be sent meanwhile, so this time
+    /// does not count towards the timeout of a tenure.
     pub(crate) fn note_script(&mut self, now: Now) {
         self.review.script_ms = now.mono_ms;
     }
 
-    /// Ends a tick: extends the lease of a tenure without a quorum, and sends this node's notice if
-    /// that has changed. Unlike a change of the role, both are safe beside a script.
+    /// Ends a tick. A primary without `primary-quorum` extends its *lease*, the time until which it
+    /// may begin commands. The node also sends its notice if that has changed. Both steps are safe
+    /// while a script runs, unlike a change of the role.
     pub(crate) fn end_tick(&mut self, facts: Facts, now: Now) -> Effects {
         let is_unprobed = self.quorum.tenure.as_ref().is_some_and(|it| !it.needs_majority());
         if is_unprobed && self.role.serves(now.mono_ms) {

@@ -1,4 +1,5 @@
-//! Takes back the elements of blocking pops whose replies were missed (Q7).
+//! Recovers the elements that a blocking pop has removed, if the reply never reached the client
+//! (Q7). Each such pop has a *ticket*, under which the store keeps a record of its elements.
 
 use super::Leadership;
 use crate::caller::Now;
@@ -7,10 +8,12 @@ use headcount_base::key_slot;
 use headcount_store::{Keyspace, PoppedElement};
 
 impl Leadership {
-    /// Deletes the records of the pops with these tickets, and returns their elements with the last
-    /// one popped first. The caller returns them to their keys once a majority has confirmed the
-    /// deletion. Does nothing, and returns `None`, unless this node serves under `primary-quorum`.
-    /// No script may run.
+    /// Deletes the records of the pops with these tickets, and returns their elements, the last one
+    /// popped first. The caller pushes the elements back to their keys once a majority has
+    /// confirmed the deletion of the records.
+    ///
+    /// Unless this node serves as the primary under `primary-quorum`, this does nothing and returns
+    /// `None`. No script may run.
     pub fn reclaim_pops(
         &self,
         keyspace: &Keyspace,
@@ -20,8 +23,8 @@ impl Leadership {
     ) -> Option<Vec<PoppedElement>> {
         self.quorum.majority_tenure().filter(|_| self.role.serves(now.mono_ms))?;
         let group = &self.roster.entries.first()?.group;
-        // Another group does not know which elements are in doubt here, and so records none that it
-        // removes.
+        // An element is put back only if its slot has stayed with this group since the pop. Another
+        // group does not record which elements it removes, so it may have handed this one out.
         let has_stayed = |element: &PoppedElement| {
             let assignment = slot_map.assignment(key_slot(&element.key));
             assignment.owner() == group

@@ -1,5 +1,11 @@
-//! The work of a primary under `primary-quorum`: it fetches from a majority, sends probes, and lets
-//! commands run and reply as far as the probes are confirmed (Q2 to Q4).
+//! The work of a primary under `primary-quorum` (Q2 to Q4).
+//!
+//! The primary first fetches the data of a majority of the voters. Then it sends *probes*, which
+//! ask its followers to confirm that they still follow it and have its writes. A reply is sent only
+//! after a majority has confirmed a probe from after its command.
+//!
+//! Each probe also names a *ceiling*, a time that the primary's stamps must stay below. The next
+//! primary begins its stamps above that ceiling, so that its writes win over all earlier ones.
 
 use super::Leadership;
 use crate::caller::Now;
@@ -13,15 +19,18 @@ use crate::wire::{Condition, Packet, QuorumMessage, VersionVector};
 use headcount_base::{NodeId, Stamp, UnixMs, is_planted};
 use headcount_store::{Keyspace, ServedTenure};
 
-/// The time of new stamps stays this far below the confirmed ceiling. If the clock gets further,
-/// only the counter within a stamp rises, and this margin leaves room for that.
+/// The time in a new stamp stays this far below the confirmed ceiling, even if the wall clock gets
+/// further. Stamps then rise only by their counter, which carries over into their time. The margin
+/// keeps such stamps below the ceiling.
 const CEILING_MARGIN_MS: u64 = 100;
-/// How far another node's ceiling may advance this node's stamps.
+/// Another node's ceiling advances this node's stamps by at most this much.
 const CEILING_AHEAD_MS_MAX: u64 = 10_000;
 
 impl Leadership {
-    /// Establishes this node's tenure if the node has fetched from a majority (Q2). If the flag
-    /// says so, the caller has to review the roster: the node's claim must precede its first probe.
+    /// Establishes this node's tenure if the node has the votes and the data of a majority (Q2).
+    ///
+    /// Returns true if that has just happened. The caller then has to call `review`, so that the
+    /// followers learn that this node is the primary before they get its first probe.
     pub(crate) fn establish(
         &mut self,
         keyspace: &Keyspace,
@@ -53,8 +62,9 @@ impl Leadership {
         (true, effects)
     }
 
-    /// Publishes what is confirmed. If a probe is due, returns the number of clients that wait for
-    /// it. The caller then drains the store, and calls [`Leadership::send_probes`].
+    /// Tells the waiting clients which commands a majority has confirmed. If another probe is due,
+    /// returns the number of clients that wait for it. The caller then drains the store, and calls
+    /// [`Leadership::send_probes`].
     pub(crate) fn take_due_probe(
         &mut self,
         keyspace: &Keyspace,
@@ -66,7 +76,8 @@ impl Leadership {
         let waiting = confirmations.waiting();
         let Some(tenure) = self.quorum.majority_tenure().filter(|it| it.is_established()) else {
             if waiting > 0 {
-                // No command is in doubt. A ticket may just be later than the end of its tenure.
+                // Without an established tenure, each command has its outcome already. A client may
+                // still wait because it took its ticket, a drain's number, after the tenure ended.
                 confirmations.take_requests();
                 confirmations.confirm(facts.logs.progress.ticket());
             }
@@ -163,8 +174,9 @@ impl Leadership {
         }
     }
 
-    /// Advances this node's stamps past one of another node. If that would take them beyond the
-    /// confirmed ceiling, commands stop until a higher ceiling is confirmed (Q4).
+    /// Advances this node's stamps past a `stamp` of another node. If that takes them within
+    /// `CEILING_MARGIN_MS` of the confirmed ceiling or beyond it, commands stop until a majority
+    /// has confirmed a higher ceiling (Q4).
     #[inline]
     pub(crate) fn observe(&mut self, keyspace: &Keyspace, stamp: Stamp) -> Effects {
         let mut effects = Effects::default();
@@ -180,8 +192,9 @@ impl Leadership {
         effects
     }
 
-    /// Has the next probe name a frame that has changed keys of the quorum, because replies may
-    /// show those writes (Q3). `may` returns the upper bound of the frame's states.
+    /// Records that a peer's frame was merged. If the frame has changed keys of `primary-prefix`,
+    /// this primary's replies may show those writes. So the next probe asks the followers to have
+    /// them, too (Q3). `may` returns the upper bound of the frame's states.
     #[inline]
     pub(crate) fn note_merged(
         &mut self,
@@ -202,14 +215,16 @@ impl Leadership {
     }
 }
 
-/// Returns the first stamp above another node's ceiling. One wrong clock must not take all stamps
-/// into the future, so a ceiling that is too far ahead counts as a lower one.
+/// Returns the first stamp above another node's ceiling. A ceiling that is more than
+/// `CEILING_AHEAD_MS_MAX` ahead of this node is lowered to that distance. Otherwise one wrong clock
+/// would take the stamps of all later primaries into the future.
 pub(super) fn stamp_above(ceiling_ms: UnixMs, keyspace: &Keyspace, now: Now) -> Stamp {
     let here_ms = stamp_clock_ms(keyspace, now).max(keyspace.last_stamp().time());
     Stamp::at(ceiling_ms.min(here_ms + CEILING_AHEAD_MS_MAX) + 1)
 }
 
-/// The time that new stamps follow: the wall clock, up to the limit that is set for them.
+/// The time that a new stamp is based on. It is the wall clock, unless the peers' clocks or the
+/// confirmed ceiling limit stamps to an earlier time.
 pub(crate) fn stamp_clock_ms(keyspace: &Keyspace, now: Now) -> UnixMs {
     UnixMs::new(keyspace.stamp_ms(now.wall_ms.get()))
 }

@@ -1,4 +1,7 @@
-//! Sends and receives the releases of slots that change hands under `primary-quorum` (Q6).
+//! Sends and receives the releases of slots that move between groups under `primary-quorum` (Q6).
+//!
+//! Two groups must never serve a slot at the same time. A *release* tells a node of the new group
+//! that the old group has stopped for good, and that the sender has all writes that were answered.
 
 use super::Leadership;
 use super::probes::stamp_above;
@@ -11,8 +14,12 @@ use headcount_base::{NodeId, UnixMs};
 use headcount_store::Keyspace;
 
 impl Leadership {
-    /// Tells the nodes that get slots if they may fetch them from this one, and repeats that with
-    /// each heartbeat.
+    /// Sends the releases that are due, and repeats them with each heartbeat. Two kinds of node
+    /// send them:
+    ///
+    /// - The primary of the old group releases the slots to the new group, once a majority has
+    ///   stored the slot map that hands them over.
+    /// - A node of the new group that has fetched the slots releases them to the rest of its group.
     pub(crate) fn send_releases(&mut self, keyspace: &Keyspace, facts: Facts, now: Now) -> Effects {
         let mut effects = Effects::default();
         let Some(hand_over) = facts.moves.one_way() else { return effects };

@@ -30,7 +30,8 @@ impl Leadership {
             let is_kept = is_wanted && self.needs_quorum();
             effects = self.review_majority(keyspace, (is_kept, peers), facts, now);
         } else if let Some(tenure) = &self.quorum.tenure {
-            // New votes bring the writes of a node that has served meanwhile, or may have.
+            // Another node may have served as the primary: a peer says so, or this node's lease has
+            // run out. This node then begins a new tenure, whose votes bring that node's writes.
             let is_in_doubt =
                 tenure.is_established() && (has_rival || !self.role.serves(now.mono_ms));
             if !is_wanted || self.needs_quorum() || is_in_doubt {
@@ -52,8 +53,8 @@ impl Leadership {
         effects
     }
 
-    /// Lets this node serve once the connected nodes have voted for its tenure without a quorum,
-    /// and it has their data.
+    /// Establishes a tenure without `primary-quorum`, once the connected nodes have voted for it
+    /// and this node has their data. This node then serves as the primary.
     fn count_connected_voters(&mut self, facts: Facts, effects: &mut Effects, now: Now) {
         let Some(tenure) = self.quorum.tenure.as_mut().filter(|it| it.awaits_connected_voters())
         else {
@@ -116,7 +117,9 @@ impl Leadership {
             self.role.set_lease(MonoMs::ZERO);
             keyspace.await_commands();
         }
-        // The rest of a large flush goes on, and must spare what a successor writes (Q4).
+        // A serving primary deletes a string with a fresh stamp, which also removes values that it
+        // has not seen. That has to end here: a large flush goes on after the role is lost, and
+        // must not delete what the next primary writes (Q4).
         keyspace.quorum_keys.clear();
         keyspace.cap_stamps(u64::MAX);
     }
@@ -135,8 +138,9 @@ impl Leadership {
         self.review.is_due = true;
     }
 
-    /// Ends this node's tenure and vote, because its data is old. The node's next vote vouches for
-    /// no write.
+    /// Ends this node's tenure and vote, because its data is old. The node may lack writes that it
+    /// has confirmed. So under `primary-quorum`, its next vote establishes a tenure only together
+    /// with the votes of all other voters.
     pub(crate) fn note_old_data(&mut self, keyspace: &Keyspace, facts: Facts) {
         self.abandon_tenure(keyspace, facts);
         self.quorum.withdraw_vote();

@@ -1,4 +1,5 @@
-//! Leadership alone: its peers are other instances of the part, and its packets take any time.
+//! Tests `Leadership` without the engine. Its peers are other instances of `Leadership`, and
+//! packets between them are delayed at random.
 
 use super::*;
 use crate::effects::Effect;

@@ -16,8 +16,11 @@ use rand::RngExt;
 use rand::rngs::SmallRng;
 
 impl Leadership {
-    /// Continues with the voters that an earlier boot has stored. The ceilings that it has
-    /// confirmed are not stored, so this assumes the highest that agreeing clocks allow.
+    /// Continues with the voters that an earlier boot has stored.
+    ///
+    /// That boot may have confirmed a *ceiling*, a time up to which its primary could use stamps.
+    /// Ceilings are not stored. So this node assumes the highest one that a primary could have
+    /// named if its clock agreed with this node's.
     pub(crate) fn restore(
         &mut self,
         voters: VoterRecord,
@@ -31,8 +34,10 @@ impl Leadership {
         self.quorum.voters = voters;
     }
 
-    /// Keeps this node's vote with the tenure of the node that it follows, and with no other. If
-    /// the flag is set, the vote has to be sent: the caller waits for the commands in progress,
+    /// Makes this node vote for the tenure of the node that it follows, and withdraws its vote for
+    /// any other tenure.
+    ///
+    /// Returns true if the vote has to be sent. The caller then waits for the commands in progress,
     /// drains their writes, and calls [`Leadership::send_vote`].
     pub(crate) fn review_vote(&mut self, facts: Facts, rng: &mut SmallRng) -> (bool, Effects) {
         let mut effects = Effects::default();
@@ -40,7 +45,8 @@ impl Leadership {
         let peer = followed.and_then(|node| facts.peers.get(&node));
         let candidacy = peer.and_then(|peer| peer.candidacy()).unwrap_or_default();
         let is_for_majority = !candidacy.without_quorum.is_current;
-        // A node that is loading may lack writes that it has confirmed, so no majority counts it.
+        // A node that is loading may lack writes that it has confirmed before. So it does not vote
+        // for a tenure that needs a majority.
         let wanted =
             followed.zip(candidacy.tenure).filter(|_| facts.is_serving || !is_for_majority);
         let is_stopping = self.quorum.is_stopping && is_for_majority;
@@ -127,7 +133,8 @@ impl Leadership {
         effects
     }
 
-    /// Whether a step is awaited for which no message may arrive, so that ticks have to go on.
+    /// Whether this node waits for something that no message may announce, such as its own disk or
+    /// a timeout. The engine then has to keep ticking.
     pub(crate) fn is_busy(&self) -> bool {
         self.quorum.is_busy()
     }

@@ -3,19 +3,23 @@
 use crate::wire::{VersionVector, vector};
 use headcount_base::MonoMs;
 
-/// The time that batches have to bring what is missing, before a round is asked for.
+/// For this long a barrier waits for batches to bring the missing data. Then it asks for an
+/// anti-entropy round.
 const FIRST_ROUND_MS: u64 = 10;
 /// The time after which a round is asked for again, because it may have been interrupted.
 const NEXT_ROUND_MS: u64 = 500;
 
-/// Data that a peer has named.
+/// The data that a peer had at some moment, for which this node waits. The barrier is *passed* once
+/// this node has all of that data.
 #[derive(Debug, Default)]
 pub(crate) struct Barrier {
     may: VersionVector,
-    /// Until when the peer may have had data that no batch number describes.
+    /// If set, the peer had data at this time that no batch number describes. Only a round that
+    /// began later brings that data.
     unnumbered_ms: Option<MonoMs>,
-    /// When the peer's message arrived, and when a round is due.
+    /// When the peer's message arrived, which named the data.
     since_ms: MonoMs,
+    /// When to ask for the next anti-entropy round.
     round_ms: MonoMs,
 }
 
@@ -27,7 +31,8 @@ impl Barrier {
 
     /// Makes the barrier also wait for a round that has begun after `since_ms`.
     pub(crate) fn with_round(self, since_ms: MonoMs) -> Barrier {
-        // An earlier time is that of a round which has been requested.
+        // If `since_ms` is from before the barrier, a round has been requested for it already.
+        // Otherwise a round is due at once.
         let round_ms = if since_ms < self.since_ms { self.round_ms } else { since_ms };
         Barrier { unnumbered_ms: Some(since_ms), round_ms, ..self }
     }
@@ -42,8 +47,11 @@ impl Barrier {
         self.since_ms = now_ms;
     }
 
-    /// Whether a node that `holds` these batches has the data. Its last complete round with the
-    /// peer began at `compared_ms`. Only a round shows that if a batch log has a gap.
+    /// Whether this node has the peer's data. `holds` names this node's batches, and `compared_ms`
+    /// is when its last complete round with the peer began.
+    ///
+    /// A round that began after the peer's message is always enough. Batches are enough if `holds`
+    /// covers them all, which a gap in a batch log prevents.
     pub(crate) fn is_passed(&self, holds: &VersionVector, compared_ms: Option<MonoMs>) -> bool {
         compared_ms > Some(self.since_ms)
             || self.unnumbered_ms.is_none_or(|it| compared_ms > Some(it))

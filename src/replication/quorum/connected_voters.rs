@@ -1,5 +1,6 @@
-//! The voters of a tenure without `primary-quorum`: the nodes of the group that are connected, or
-//! may be about to connect. docs/design/primary.md explains each wait.
+//! Decides whose votes a tenure waits for without `primary-quorum`: those of the nodes of the group
+//! that are connected, or may be about to connect. The stored voters of `primary-quorum` play no
+//! part in this. docs/design/primary.md explains each wait.
 
 use crate::service::BUSY_TIMEOUTS;
 use crate::settings::ReplicationSettings;
@@ -30,7 +31,8 @@ pub(crate) struct PossibleVoter {
     pub(crate) was_heard: bool,
     /// How long the member has been silent while this node was running.
     pub(crate) silence_ms: u64,
-    /// Since when the member's next batch is known to exist, while its batches keep arriving.
+    /// Since when this node has known of a batch of the member that has not arrived yet. It is
+    /// `None` if there is no such batch, or if the member's batches have stopped arriving.
     pub(crate) backlog_since_ms: Option<MonoMs>,
     /// Whether this node pulls from the member in an anti-entropy round.
     pub(crate) is_pulled_from: bool,
@@ -49,7 +51,8 @@ impl ConnectedVoters {
         ConnectedVoters { began_ms: now_ms, progress_ms: now_ms }
     }
 
-    /// Whether the tenure has to wait for none of the `others` of its group any more.
+    /// Whether the tenure may stop waiting for the `others` of its group. That is so once each of
+    /// them has voted or is taken to be down, or once no data has arrived for too long.
     pub(crate) fn have_voted(
         &mut self,
         others: &[PossibleVoter],
@@ -73,7 +76,9 @@ impl ConnectedVoters {
         is_overdue
     }
 
-    /// Whether the batches ahead of a vote are arriving, or the data that a vote has named.
+    /// Whether data is arriving that the tenure waits for. That is either a member's backlog from
+    /// before the tenure, after which its vote is queued, or a round that may bring the data which
+    /// a vote has named.
     fn is_data_arriving(&self, others: &[PossibleVoter]) -> bool {
         others.iter().any(|other| match other.vote {
             VoteState::Missing => other.backlog_since_ms.is_some_and(|it| it <= self.began_ms),
@@ -90,7 +95,8 @@ fn awaited<'v>(
 ) -> Vec<&'v PossibleVoter> {
     let votes = others.iter().filter(|it| it.vote != VoteState::Missing).count();
     let has_majority = 2 * (votes + 1) > others.len() + 1;
-    // A node that loses several peers at once is more likely to be cut off than to be the last.
+    // If this node has lost several peers at once, it is more likely to be cut off than to be the
+    // only survivor. It then waits longer for them.
     let is_just_lost = |it: &&PossibleVoter| {
         it.was_heard
             && !it.is_connected
@@ -103,7 +109,8 @@ fn awaited<'v>(
         VoteState::Fetching => true,
         VoteState::Missing if it.is_connected || it.is_busy => true,
         VoteState::Missing if it.service == Service::Ending => false,
-        // After this node's start, a member's connection or keepalives may still be on their way.
+        // A majority need not wait for a member that has gone away. But a member that this node has
+        // not heard since its own start may just not have connected yet.
         VoteState::Missing if has_majority && it.was_heard => false,
         VoteState::Missing if has_lost_several => it.silence_ms < settings.failover_ms(),
         VoteState::Missing => it.silence_ms < settings.silent_ms(),

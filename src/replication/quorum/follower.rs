@@ -6,10 +6,12 @@ use crate::wire::Probe;
 use headcount_base::{MonoMs, NodeId, UnixMs};
 use std::collections::VecDeque;
 
-/// Further probes are joined with the last one that waits.
+/// At most this many probes wait for their confirmation. A further probe is merged into the last
+/// one.
 const WAITING_MAX: usize = 8;
 
-/// A vote. It outlasts connections, and ends when its node follows another or stops.
+/// This node's vote for the tenure of a primary. The vote stays valid when a connection closes. It
+/// ends when this node follows another node or tenure, or stops.
 #[derive(Debug, Default)]
 pub(crate) struct Follower {
     pub(crate) primary: NodeId,
@@ -21,10 +23,11 @@ pub(crate) struct Follower {
     pub(crate) has_said_stopping: bool,
     /// The connection on which the vote was sent.
     pub(crate) sent_on: Option<ConnectionId>,
-    /// The ceiling and the batch of the latest probe.
+    /// The ceiling of the latest probe: the time up to which the primary may use stamps.
     pub(super) ceiling_ms: UnixMs,
     seq: u64,
-    /// The drain of the first probe which has said that this vote counts.
+    /// The drain of the first probe in which the primary has said that this vote counts towards its
+    /// majority.
     pub(crate) counts_from: Option<u64>,
     waiting: VecDeque<WaitingProbe>,
 }
@@ -35,7 +38,8 @@ struct WaitingProbe {
     seq: u64,
     needs: Barrier,
     needs_disk: bool,
-    /// Once all has arrived: the drain of this node that has to be on disk.
+    /// The drain that has to be on this node's disk before the probe is confirmed, or 0 if none has
+    /// to. It is `None` until all data of the probe has arrived.
     stored_by: Option<u64>,
 }
 
@@ -68,8 +72,11 @@ impl Follower {
         self.waiting.push_back(WaitingProbe { drain, seq, needs, needs_disk, stored_by: None });
     }
 
-    /// Finds the probes whose data this node `has`: the primary's batches up to a number, and a
-    /// barrier. Returns whether one of them now waits until the drain `ticket` is on disk.
+    /// Records which of the waiting probes have all their data now. `has` tells that for one probe,
+    /// from the number of the primary's last batch and the barrier for other nodes' writes.
+    ///
+    /// `ticket` is the number of this node's next drain. Returns whether a probe has begun to wait
+    /// until that drain is on disk.
     pub(crate) fn note_arrivals(
         &mut self,
         mut has: impl FnMut(u64, &mut Barrier) -> bool,
@@ -86,7 +93,8 @@ impl Follower {
         needs_disk
     }
 
-    /// Returns the drain to confirm, now that this node's drains up to `stored` are on disk.
+    /// Removes the probes that can be confirmed, now that this node's drains up to `stored` are on
+    /// disk. Returns the primary's drain that the last of them names.
     pub(crate) fn take_confirmed(&mut self, stored: u64) -> Option<u64> {
         let is_done = |probe: &&WaitingProbe| probe.stored_by.is_some_and(|it| it <= stored);
         let done = self.waiting.iter().take_while(is_done).count();

@@ -1,6 +1,8 @@
-//! Tenures and votes, by which a node becomes the primary. Under `primary-quorum` it replies only
-//! once a majority has confirmed that it still follows, and has all that the reply shows.
-//! docs/design/quorum.md has the rules Q1 to Q9.
+//! Tenures and votes, by which a node becomes the primary of its group.
+//!
+//! Under `primary-quorum`, the primary holds each reply back until a majority of the voters has
+//! confirmed two things: that they still follow this primary, and that they have all writes which
+//! the reply shows. docs/design/quorum.md has the rules Q1 to Q9.
 
 mod barrier;
 mod connected_voters;
@@ -17,31 +19,36 @@ pub(crate) use voters::Majorities;
 use crate::wire::VoterRecord;
 use headcount_base::{MonoMs, UnixMs};
 
-/// One node's part. It never has a tenure and follows another node at the same time.
+/// One node's state in this protocol. A node never has a tenure of its own while it follows another
+/// node.
 #[derive(Debug, Default)]
 pub(crate) struct Quorum {
     pub(crate) voters: VoterRecord,
     /// The majorities that a primary needs, as of the last review of the roster.
     pub(crate) majorities: Majorities,
     pub(crate) tenure: Option<Tenure>,
-    /// The number of tenures without a quorum in which this node has executed commands.
+    /// The number of tenures that this node has established without `primary-quorum`. When the
+    /// number rises, its peers know that it may have written as the primary.
     pub(crate) served_without_majority: u64,
-    /// Whether a merge has changed a key of the quorum in a slot that this node is about to get.
+    /// Whether a merge has changed a key of `primary-prefix` in a slot that is moving to this
+    /// node's group.
     pub(crate) has_copied_key: bool,
     pub(crate) follower: Option<Follower>,
     /// Whether this node is about to end, and so gives no further vote (Q8).
     pub(crate) is_stopping: bool,
     /// The highest ceiling of the primaries that this node no longer follows (Unix ms).
     earlier_ceiling_ms: UnixMs,
-    /// When the clock will have passed all ceilings that an earlier boot has confirmed (monotonic
-    /// ms). The wall clock at a start has not been checked against others yet.
+    /// When the wall clock will have passed all ceilings that an earlier boot may have confirmed.
+    /// This is a monotonic time, because at a start the wall clock has not been compared with those
+    /// of the peers yet.
     pub(crate) earlier_boot_until_ms: MonoMs,
-    /// The last drain that has to be on disk before something is confirmed.
+    /// The drain that has to be on this node's disk before the latest probe can be confirmed.
     pub(crate) stored_by: u64,
     /// When the next probe stops waiting for more clients.
     pub(crate) probe_ms: Option<MonoMs>,
-    /// What the last releases depended on: the slot map, whether slots were released and fetched,
-    /// and the number of the heartbeat.
+    /// The inputs of the last call of `send_releases`, which sends nothing while they stay the
+    /// same: the hash of the slot map, whether this node has released slots, whether it has fetched
+    /// released slots, and the number of the heartbeat.
     pub(crate) last_releases: Option<(u64, bool, bool, u64)>,
 }
 
@@ -67,7 +74,8 @@ impl Quorum {
         }
     }
 
-    /// Whether a step is awaited for which no message may arrive.
+    /// Whether the tenure or the vote waits for something that no message may announce, such as
+    /// this node's disk or a timeout.
     pub(crate) fn is_busy(&self) -> bool {
         self.tenure.as_ref().is_some_and(Tenure::is_busy)
             || self.follower.as_ref().is_some_and(Follower::is_busy)

@@ -1,4 +1,10 @@
-//! A *tenure*: a period in which the voters follow this node without interruption.
+//! A *tenure*: a period in which other nodes follow this one as their primary, without
+//! interruption.
+//!
+//! Under `primary-quorum`, the primary sends *probes*. Each probe names a *drain*, one of the
+//! numbered steps in which writes go from the store into batches. A follower confirms the probe
+//! once it has those writes. The probe also names a *ceiling*, the time up to which the primary may
+//! use stamps.
 
 use super::{Barrier, ConnectedVoters, Majorities, PossibleVoter};
 use crate::caller::ConnectionId;
@@ -7,13 +13,16 @@ use crate::wire::{Probe, VersionVector, Vote, VoterRecord, vector};
 use headcount_base::{MonoMs, NodeId, Stamp, UnixMs, is_planted};
 use std::collections::{BTreeMap, VecDeque};
 
-/// A follower that lags by this many drains gets only the regular probes.
+/// A follower that lags by more than this many drains gets only the periodic probes, and none of
+/// those that are sent for waiting clients.
 const LAG_MAX: u64 = 1_024;
 /// A confirmation lets the primary execute commands for this many intervals of heartbeats.
 pub(crate) const LEASE_HEARTBEATS: u64 = 3;
-/// If at least so many clients were active, a probe waits for as many, but only until this long
-/// after the last one. A probe costs as much CPU time as the requests of about ten clients.
+/// If at least this many clients were waiting at the last confirmation, the next probe waits until
+/// as many clients wait again. Sharing a probe pays, because it costs as much CPU time as the
+/// requests of about ten clients.
 const GATHERED_MIN: u64 = 4;
+/// The wait for more clients ends this long after the last probe was sent.
 const GATHER_MS: u64 = 3;
 /// Up to this round-trip time, a probe for clients goes only to the majority that was fastest.
 const NEAR_MS: u64 = 2;
@@ -24,11 +33,13 @@ pub(crate) struct Tenure {
     me: NodeId,
     heartbeat_ms: u64,
     pub(crate) majorities: Majorities,
-    /// Takes the place of the majorities without `primary-quorum`. Such a tenure sends no probes.
+    /// Without `primary-quorum`, the wait for the votes of the connected nodes. It is used in place
+    /// of `majorities`, and the tenure sends no probes.
     pub(crate) connected_voters: Option<ConnectedVoters>,
     supporters: BTreeMap<NodeId, Supporter>,
-    /// What replies may show of the writes of other replicas; `None` until this node has fetched
-    /// from a majority.
+    /// The upper bound of the writes of other replicas that this primary's replies may show.
+    /// Followers need these writes before they confirm. It is `None` until the tenure is
+    /// established.
     base: Option<VersionVector>,
     /// A stamp above those of all earlier tenures, and below those of this one's commands.
     pub(crate) first_stamp: Stamp,
@@ -37,7 +48,8 @@ pub(crate) struct Tenure {
     unconfirmed: VecDeque<SentProbe>,
     confirmed: SentProbe,
     round_trip_ms: u64,
-    /// The clients that waited when the last probe was confirmed, for that or for the next one.
+    /// The number of clients that were waiting when the last probe was confirmed, whether for that
+    /// probe or for the next one.
     active_clients: u64,
     /// Whether this tenure follows one that ended because no majority confirmed its probes.
     pub(crate) is_retry: bool,
@@ -48,7 +60,7 @@ pub(crate) struct Tenure {
     /// Whether the next probe names something that this node has to store, too.
     needs_disk: bool,
     ballot: Option<u64>,
-    /// The drain whose confirmation allows the next step of a change of the voters.
+    /// The next step of a change of the voters waits until a majority has confirmed this drain.
     step_drain: u64,
     /// The hash of a slot map, and the drain whose confirmation shows that a majority stores it.
     slot_map: Option<(u64, u64)>,
@@ -63,16 +75,20 @@ struct Supporter {
     data: Barrier,
     lacks_writes: bool,
     ceiling_ms: UnixMs,
-    /// The vote counts once a majority without it has confirmed this drain (Q2).
+    /// This vote counts only after a majority of other votes has confirmed this drain (Q2). That
+    /// proves that no later tenure was established before this vote arrived.
     counts_from: u64,
     confirmed: u64,
     is_stopping: bool,
-    /// Whether the node was in the last majority, and whether it was sent the last probe.
+    /// Whether the node was in the majority that confirmed the last probe.
     is_fast: bool,
+    /// Whether the node was sent the last probe.
     is_probed: bool,
-    /// The connection of the last probe, and what the next one on it has to name.
+    /// The connection on which the node was last probed.
     connection: Option<ConnectionId>,
+    /// The writes of other replicas that no probe on that connection has named yet.
     needs: VersionVector,
+    /// Whether the next probe has to carry the record of the voters.
     lacks_voters: bool,
 }
 
@@ -86,7 +102,8 @@ struct SentProbe {
     stored_by: u64,
     /// Whether the primary executes no more commands.
     is_last: bool,
-    /// Whether only a bare majority was probed. If that is late, all nodes are.
+    /// Whether only the fastest majority was probed. If its confirmations are late, the next probe
+    /// goes to all followers.
     is_narrow: bool,
 }
 
@@ -96,8 +113,9 @@ pub(crate) struct ProbeFacts<'f> {
     pub(crate) seq: u64,
     /// The number of clients that wait for this drain.
     pub(crate) clients: u64,
-    /// The time that new stamps follow, and that of the last stamp (Unix ms).
+    /// The time that a new stamp is based on (Unix ms).
     pub(crate) clock_ms: UnixMs,
+    /// The time in this node's last stamp (Unix ms).
     pub(crate) stamp_ms: UnixMs,
     pub(crate) voters: &'f VoterRecord,
     pub(crate) now_ms: MonoMs,
@@ -130,7 +148,7 @@ impl Tenure {
         have_voted
     }
 
-    /// Whether this node has fetched from its voters.
+    /// Whether this node has had enough votes, and has fetched the data that they name.
     pub(crate) fn is_established(&self) -> bool {
         self.base.is_some()
     }
@@ -164,8 +182,9 @@ impl Tenure {
         self.confirmed.ceiling_ms
     }
 
-    /// Until when commands may begin (monotonic ms). Safety does not depend on that. It keeps a
-    /// primary that is cut off from executing many commands that it cannot answer.
+    /// Until when commands may begin (monotonic ms). Safety does not depend on this lease, because
+    /// each reply waits for a majority anyway. The lease keeps a primary that is cut off from
+    /// executing many commands that it cannot answer.
     pub(crate) fn lease_end_ms(&self) -> MonoMs {
         if self.confirmed.drain == 0 || self.released_ms.is_some() {
             return MonoMs::ZERO;
@@ -186,12 +205,14 @@ impl Tenure {
         supporter.counts_from <= self.confirmed.drain || is_planted!(LateVoteCounts)
     }
 
-    /// Whether this node's vote counts already.
+    /// Whether `node` has voted for this tenure, and its vote counts already. The primary's own
+    /// vote always counts.
     pub(crate) fn has_vote_of(&self, node: NodeId) -> bool {
         node == self.me || self.supporters.get(&node).is_some_and(|it| self.counts(it))
     }
 
-    /// Whether the votes that count, of the nodes that still `follow`, are a majority.
+    /// Whether a majority still supports this tenure. A node supports it if its vote counts and
+    /// `follows` is true of it.
     pub(crate) fn is_supported(&self, follows: impl Fn(NodeId) -> bool) -> bool {
         self.is_majority(|node, it| self.counts(it) && follows(node))
     }
@@ -224,7 +245,8 @@ impl Tenure {
         }
     }
 
-    /// Whether nodes are about to end, and the others that `can_confirm` are no majority (Q8).
+    /// Whether this tenure would lose its majority if the followers that are shutting down went
+    /// away (Q8). Of the other followers, only those count for which `can_confirm` is true.
     pub(crate) fn needs_stopping_nodes(&self, can_confirm: impl Fn(NodeId) -> bool) -> bool {
         self.is_established()
             && self.supporters.values().any(|it| it.is_stopping)
@@ -239,8 +261,11 @@ impl Tenure {
         votes
     }
 
-    /// Establishes the tenure if this node `has_fetched` from a majority (Q2). `may` is the upper
-    /// bound of its state. Returns the time that its stamps have to exceed (Q4).
+    /// Establishes the tenure if this node has the votes and the data of a majority (Q2). Returns
+    /// the highest ceiling that a vote has named, which this node's stamps have to exceed (Q4).
+    ///
+    /// `has_fetched` tells whether this node has the data that a vote has named. `may` is the upper
+    /// bound of this node's state. `lacks_writes` says that this node may lack answered writes.
     pub(crate) fn establish(
         &mut self,
         mut has_fetched: impl FnMut(NodeId, &mut Barrier) -> bool,
@@ -254,12 +279,14 @@ impl Tenure {
         let fetched: Vec<NodeId> = fetched.collect();
         let is_fetched = |node| node == self.me || fetched.contains(&node);
         let lacks = |node| self.supporters.get(&node).map_or(lacks_writes, |it| it.lacks_writes);
-        // A node that has dropped its data vouches for nothing, unless no voter is missing.
+        // A node that has dropped its data may lack writes that it has confirmed. So its vote
+        // counts only if this node has fetched from every voter.
         let has_all = self.majorities.0.iter().flatten().all(|node| is_fetched(*node));
         if !self.majorities.are_met_by(|node| is_fetched(node) && (has_all || !lacks(node))) {
             return None;
         }
-        // The first probe has to be stored, and no later vote counts before that is confirmed.
+        // A majority must have working disks, because it has to store the first probe. A vote that
+        // arrives later cannot help, since it counts only after a probe has been confirmed.
         if !self.majorities.are_met_by(|node| is_fetched(node) && has_disk(node)) {
             return None;
         }
@@ -303,7 +330,9 @@ impl Tenure {
         self.probe_disks();
     }
 
-    /// Has a majority store the slot map with this hash (Q6). Returns whether it is a new one.
+    /// Makes a probe due by which a majority stores the slot map with this hash (Q6). `ticket` is
+    /// the number of the next drain. Returns false, and does nothing, if the last call had the same
+    /// hash.
     pub(crate) fn store_slot_map(&mut self, hash: u64, ticket: u64) -> bool {
         let is_new = self.slot_map.is_none_or(|(known, _)| known != hash);
         if is_new {
@@ -317,7 +346,8 @@ impl Tenure {
         self.slot_map.is_some_and(|(_, drain)| drain <= self.confirmed.drain)
     }
 
-    /// Makes a probe due that each node confirms only when its voters and slot map are on disk.
+    /// Makes a probe due that a node confirms only once it has the record of the voters and the
+    /// slot map on disk.
     fn probe_disks(&mut self) {
         self.supporters.values_mut().for_each(|supporter| supporter.lacks_voters = true);
         (self.needs_disk, self.regular_ms) = (true, MonoMs::ZERO);
@@ -339,7 +369,9 @@ impl Tenure {
         Some(self.confirmed.sent_ms + GATHER_MS).filter(|end_ms| gathers && now_ms < *end_ms)
     }
 
-    /// How many waiting clients make a probe due. While one is under way, none do for `pause_ms`.
+    /// The number of waiting clients that makes the next probe due. It is `u64::MAX` for `pause_ms`
+    /// after an unconfirmed probe was sent. It is 0 if that probe went only to the fastest majority
+    /// and is still unconfirmed after the pause.
     pub(crate) fn clients_for_probe(&self, pause_ms: u64, now_ms: MonoMs) -> u64 {
         match self.unconfirmed.back() {
             Some(last) if now_ms < last.sent_ms + pause_ms => u64::MAX,
@@ -410,9 +442,11 @@ impl Tenure {
         }
     }
 
-    /// Finds the probes that a majority has confirmed. This node's drains up to `stored` are on
-    /// disk, and so many clients are `waiting` for the next probe. Returns whether the voters may
-    /// have to change now, or slots may be released.
+    /// Records which probes a majority has confirmed. `stored` is this node's last drain that is on
+    /// disk, and `waiting` is the number of clients that wait for the next probe.
+    ///
+    /// Returns whether a confirmation has arrived that another step was waiting for: the first
+    /// probe of the tenure, a new vote, a change of the voters, or a release of slots.
     pub(crate) fn count(&mut self, stored: u64, waiting: u64, now_ms: MonoMs) -> bool {
         let before = self.confirmed.drain;
         while let Some(probe) = self.unconfirmed.front().copied()

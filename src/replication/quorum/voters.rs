@@ -1,15 +1,25 @@
-//! Whose majority a primary needs, and how that changes (Q5).
+//! The *voters*: the nodes of which a primary needs a majority under `primary-quorum`.
 //!
-//! A change is a joint consensus, as in Raft, on a record that is written as in Paxos. The votes
-//! already exclude concurrent writers. Ballots order the records that failed primaries have left.
+//! The primary changes the voters by a joint consensus, as in Raft, on a record that is written as
+//! in Paxos (Q5). A majority has to store each of the four steps before the next one:
+//!
+//! - The primary reserves a ballot that is higher than all that it knows.
+//! - It writes the current voters again, under that ballot.
+//! - It adds the new set of voters. A majority of each set is needed from then on.
+//! - It drops the old set.
+//!
+//! The votes already ensure that only one primary writes at a time. Ballots are needed to order the
+//! records that failed primaries have left.
 
 use crate::wire::VoterRecord;
 use headcount_base::NodeId;
 
-/// A forced record outranks those of this many changes that its node has missed.
+/// When an operator forces new voters, the ballot rises by this much. The forced record thus wins
+/// even if its node has missed many ballots of the old voters.
 const FORCED_BALLOTS: u64 = 1 << 20;
 
-/// Sets of nodes, of each of which a majority is needed. Without any set there is no majority.
+/// The sets of voters. A decision needs a majority of each set. If there is no set, nothing can be
+/// decided.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Majorities(pub(crate) Vec<Vec<NodeId>>);
 
@@ -25,7 +35,8 @@ impl VoterRecord {
     /// Merges another node's record. Returns whether that is the later one.
     pub(crate) fn merge(&mut self, other: &VoterRecord) -> bool {
         let promised = self.promised.max(other.promised);
-        // Only clusters that were founded apart have different sets under one number.
+        // The sets only break a tie. Records with the same ballot and step have different sets only
+        // if they come from clusters that were founded separately.
         let is_later =
             (other.ballot, other.step, &other.sets) > (self.ballot, self.step, &self.sets);
         if is_later {
@@ -37,7 +48,8 @@ impl VoterRecord {
     }
 
     /// Takes one step from the `current` voters to the `wanted` ones. A majority must have stored
-    /// the last step. `ballot` is the one that this tenure has reserved.
+    /// the previous step. `ballot` is the ballot that this tenure has reserved; if it is `None`,
+    /// this step reserves one.
     pub(super) fn advance(
         &mut self,
         ballot: &mut Option<u64>,
@@ -53,7 +65,8 @@ impl VoterRecord {
             return *ballot = Some(self.promised);
         };
         if self.ballot != ballot {
-            // The record that this node has found may never have reached a majority.
+            // An earlier primary may have stored its record on a minority only. So the current
+            // voters are first written again under this tenure's ballot.
             self.sets.clone_from(&current.0);
         } else if self.sets.len() > 1 {
             self.sets.drain(..self.sets.len() - 1);
@@ -63,19 +76,20 @@ impl VoterRecord {
         (self.ballot, self.step) = (ballot, self.step.saturating_add(1));
     }
 
-    /// Makes the next primary begin with the members of its group, as the first one does.
+    /// Removes all voters. The next primary under `primary-quorum` then takes the members of its
+    /// group as the voters, as the first primary of a group does.
     pub(crate) fn clear(&mut self) {
         if !std::mem::take(&mut self.sets).is_empty() {
             (self.step, self.lacks_writes) = (self.step.saturating_add(1), false);
         }
     }
 
-    /// How often the voters were replaced without being asked.
+    /// How often an operator has replaced the voters by force.
     pub(crate) fn takeovers(&self) -> u64 {
         self.ballot / FORCED_BALLOTS
     }
 
-    /// Replaces the voters without asking them.
+    /// Replaces the voters by force, without a majority of the old ones.
     pub(crate) fn force(&mut self, voters: Vec<NodeId>) {
         let ballot = self.promised.saturating_add(FORCED_BALLOTS);
         *self =
