@@ -1,10 +1,11 @@
 //! A *side* is a set of members that have all stopped exchanging data with the others.
 //!
-//! Each of them announces the absent members with a nonce, and withdraws that before any data
-//! goes to or comes from one of them. Once all announce the same, a node fetches what the others
-//! have, and notes all names that it then has. That is its *fence*: no absent member knows what is
-//! written here under another name. The names of an earlier fence serve as well, as long as the
-//! absent members have learnt nothing since (see `stored_fences`).
+//! Each of them announces the absent members with a nonce, and withdraws that before any data goes
+//! to or comes from one of them. Once all announce the same, a node fetches what the others have,
+//! and notes all names that it then has. That moment is its *fence*, and these are the *old names*.
+//! No absent member knows what is written here under another name. The old names of an earlier
+//! fence serve as well, as long as the absent members have learnt nothing since (see
+//! `stored_fences`).
 
 use super::StoredFences;
 use super::noting::{Noting, continued_fence};

@@ -15,7 +15,7 @@ use std::sync::Arc;
 /// The fences since which this node has had no contact with their absent members.
 #[derive(Debug)]
 pub(crate) struct StoredFences {
-    /// The oldest comes first. Each later one lacks more members.
+    /// The oldest comes first. Each later one has more absent members.
     fences: Vec<StoredFence>,
     /// All nodes with which this one has ever exchanged data; `None` if it cannot name them, or
     /// one of them is removed.

@@ -129,8 +129,8 @@ pub(crate) struct Journal {
     count: RecordGroupCount,
     /// With whom this node may connect, according to the durable records.
     announced: Announced,
-    /// The members that a fence would lack after a crash, each with the last record group that
-    /// stores such a fence.
+    /// The absent members of the fences that a crash would bring back, each with the last record
+    /// group that stores such a fence.
     fenced_off: BTreeMap<NodeId, u64>,
     /// Whether something waits for a snapshot, because the journal is suspended.
     pub(crate) awaits_snapshot: bool,
@@ -179,7 +179,7 @@ impl Journal {
         self.push(OLD_NAMES, postcard::to_vec(page).unwrap_or_default());
     }
 
-    /// The members that a stored fence would lack after a crash.
+    /// The absent members of the stored fences that a crash would bring back.
     pub(crate) fn fenced_off(&self) -> impl Iterator<Item = NodeId> {
         self.fenced_off.keys().copied()
     }

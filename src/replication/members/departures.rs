@@ -1,8 +1,9 @@
 //! Decides which side of a partition may remove members.
 //!
-//! A new member takes over the vote of an absent one. Otherwise nodes that were replaced would soon
-//! outnumber the others, and nobody could remove them. As in Raft's joint consensus, the old and
-//! the new electors both decide until a majority of each knows of the change.
+//! The *electors* are the nodes whose majority may remove members. A new member takes the place of
+//! an absent one among them. Otherwise nodes that were replaced would soon outnumber the others,
+//! and nobody could remove them. As in Raft's joint consensus, the old and the new electors both
+//! decide until a majority of each knows of the change.
 
 use super::MembershipView;
 use crate::wire::{Departures, Electorate, Electors};
@@ -50,7 +51,7 @@ impl MembershipView {
         before.chain([&self.electors()]).all(|electors| electors.decide(self, is_here))
     }
 
-    /// For how long a new member has had the vote of this one; 0 if none has.
+    /// For how long a new member has had this one's place among the electors; 0 if none has.
     pub(crate) fn displaced_ms(&self, node: NodeId) -> u64 {
         self.departures.displaced_minutes.get(&node).map_or(0, |it| u64::from(*it) * MINUTE_MS)
     }

@@ -214,8 +214,8 @@ impl Outbound {
         Some((self.next_head(deltas, *end), deltas.as_bytes()))
     }
 
-    /// Marks a batch as needing those in which other nodes have written the keys `split`
-    /// atomically with others (see `atomic_writes`).
+    /// Records which batches of other nodes this batch needs: those in which the keys `split` were
+    /// written atomically with other keys (see `atomic_writes`).
     fn note_needs(&mut self, draft: &mut Draft, division: Option<&Division>, split: &[DbKey]) {
         let needs = self.atomic_writes.take_needs(split);
         if let Some((division, states)) = division.zip(draft.remote.as_mut())

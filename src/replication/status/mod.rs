@@ -81,7 +81,7 @@ impl PeerStatus {
     }
 
     /// Whether the peer is alive and both connections are open. A process that has ended closes its
-    /// connections long before the failure detector marks it down.
+    /// connections long before the failure detector declares it down.
     pub fn is_reached(&self) -> bool {
         self.health == Health::Alive && self.in_up() && self.out_up()
     }

@@ -39,6 +39,6 @@ pub(crate) struct Electorate {
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Electors {
     pub(crate) nodes: Vec<NodeId>,
-    /// The absent members whose votes new members have taken over.
+    /// The absent members whose places among the electors new members have taken.
     pub(crate) displaced: Vec<NodeId>,
 }

@@ -14,7 +14,8 @@ pub struct Greeting {
     pub epoch: u32,
     /// Only 0.5.0 uses this list, `is_outdated` and `met`.
     pub epochs: Vec<u32>,
-    /// Identifies the node's state. A node that has lost its state gets a later incarnation.
+    /// Identifies the node's data. A node that has lost or given up its data, or has started from
+    /// an old copy of it, gets a later incarnation.
     pub incarnation: u64,
     pub boot_id: BootId,
     /// How many record groups were durable when this boot began. This number only rises.

@@ -20,8 +20,9 @@
 //! | or dialler | Tunnel | the ids of the dialler, its boot and the target, authenticated |
 //! | acceptor | Admitted | nothing, authenticated. What the dialler has asked for follows |
 //!
-//! A nonce ends with a mark. If the other side's nonce does, the sender's lineage
-//! follows its greeting. 0.5.0 would refuse these bytes, and any others in a Hello or Challenge.
+//! A node that reads lineages ends its nonce with the bytes `READS_LINEAGE`. A node sends its
+//! lineage, after its greeting, only if the other side's nonce ends that way. 0.5.0 would refuse a
+//! lineage, and any additional bytes in a Hello or Challenge.
 //!
 //! An authenticated message carries an HMAC-SHA-256, keyed by `cluster-secret`, over the frame's
 //! kind, both nonces and the message. So a proof cannot be replayed on another connection or by the

@@ -36,7 +36,8 @@ impl Lineage {
 pub(crate) struct Confirmed {
     /// What all members have confirmed.
     pub(crate) by_all: Confirmation,
-    /// What only the nodes behind a fence (R9) have confirmed beyond that.
+    /// What only the nodes of one side have confirmed beyond that, while their fence was active
+    /// (R9).
     pub(crate) by_side: Confirmation,
 }
 

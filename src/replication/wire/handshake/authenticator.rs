@@ -82,7 +82,7 @@ impl Authenticator {
     }
 }
 
-/// Marks a nonce as that of a node which reads lineages.
+/// Ends a nonce with `READS_LINEAGE`, which tells the other side that this node reads lineages.
 pub(super) fn marked(mut nonce: Nonce) -> Nonce {
     nonce.last_chunk_mut().into_iter().for_each(|end| *end = *READS_LINEAGE);
     nonce
