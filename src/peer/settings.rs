@@ -40,7 +40,7 @@ pub fn make_cluster(config: &Config, has_files: bool) -> Result<Option<Cluster>,
     engine.leadership.notices.set_clients(clients);
     engine.leadership.notices.set_place(Place::of(config));
     if !is_standalone && joining::begin(config, has_files)? {
-        engine.catching_up.mark_new();
+        engine.catching_up.note_new();
     }
     if survives {
         engine.logs.keep_journal();

@@ -89,7 +89,7 @@ impl BatchLogs {
 
     /// The absent members of the fences that the log has. If such a fence has ended since, a crash
     /// would bring it back, so no data may be exchanged with these members.
-    pub(crate) fn fenced_off(&self) -> impl Iterator<Item = NodeId> {
-        self.journal.iter().flat_map(Journal::fenced_off)
+    pub(crate) fn absent_in_logged_fences(&self) -> impl Iterator<Item = NodeId> {
+        self.journal.iter().flat_map(Journal::absent_in_logged_fences)
     }
 }

@@ -94,7 +94,7 @@ impl CatchingUp {
     }
 
     /// Records that this node has never joined its cluster (see `service::readiness`).
-    pub fn mark_new(&mut self) {
+    pub fn note_new(&mut self) {
         self.gate.set_new(true, true);
     }
 

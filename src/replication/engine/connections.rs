@@ -213,7 +213,8 @@ impl ReplicationEngine {
     pub(super) fn may_meet(&mut self, node: NodeId) -> bool {
         let effects = self.garbage.end_fences_without(node);
         self.carry_out(effects);
-        self.logs.fenced_off().all(|it| it != node) || is_planted!(FenceOutlivesContact)
+        self.logs.absent_in_logged_fences().all(|it| it != node)
+            || is_planted!(FenceOutlivesContact)
     }
 
     /// Returns the next frame to write to a connection that this node dialled.

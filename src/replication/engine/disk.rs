@@ -203,7 +203,7 @@ impl ReplicationEngine {
             || self.leadership.awaits_disk(logs.stored_drain())
             // A fence has ended, but the log does not say so yet. Its absent members are refused
             // until it does.
-            || logs.fenced_off().any(|node| !self.garbage.stored_fences().lacks(node))
+            || logs.absent_in_logged_fences().any(|node| !self.garbage.stored_fences().lacks(node))
             || self.membership.wants_files_aside()
             || self.peers.outgoing_ids().any(|(node, _)| !logs.may_send_to(node))
     }
@@ -212,13 +212,14 @@ impl ReplicationEngine {
     pub fn note_durable(&mut self, record_group: u64) {
         let (logs, settings) = (&mut self.logs, self.membership.settings());
         let Some(journal) = &mut logs.journal else { return };
-        let fenced_off: Vec<_> = journal.fenced_off().collect();
+        let absent: Vec<_> = journal.absent_in_logged_fences().collect();
         if let Some(holds) = journal.note_durable(record_group, settings.is_alone(), &logs.progress)
         {
             logs.versions.persisted(holds);
         }
         // These members were absent in a fence, and were refused until its end was durable.
-        for node in fenced_off.into_iter().filter(|it| logs.fenced_off().all(|still| still != *it))
+        for node in
+            absent.into_iter().filter(|it| logs.absent_in_logged_fences().all(|still| still != *it))
         {
             self.peers.dial_now(node, self.ticks.last_ms());
         }

@@ -141,7 +141,7 @@ impl ReplicationEngine {
                 self.logs.journal.iter_mut().for_each(|it| it.start_from_scratch(state.clone()));
                 match is_reset {
                     true => self.peers.remove_addresses(),
-                    false => self.catching_up.mark_new(),
+                    false => self.catching_up.note_new(),
                 }
             }
         }

@@ -131,7 +131,7 @@ pub(crate) struct Journal {
     announced: Announced,
     /// The absent members of the fences that a crash would bring back, each with the last record
     /// group that stores such a fence.
-    fenced_off: BTreeMap<NodeId, u64>,
+    absent_in_fences: BTreeMap<NodeId, u64>,
     /// Whether something waits for a snapshot, because the journal is suspended.
     pub(crate) awaits_snapshot: bool,
     /// Whether a snapshot begins after the next record group.
@@ -180,8 +180,8 @@ impl Journal {
     }
 
     /// The absent members of the stored fences that a crash would bring back.
-    pub(crate) fn fenced_off(&self) -> impl Iterator<Item = NodeId> {
-        self.fenced_off.keys().copied()
+    pub(crate) fn absent_in_logged_fences(&self) -> impl Iterator<Item = NodeId> {
+        self.absent_in_fences.keys().copied()
     }
 
     /// Records that the node has dropped all keys in these slots.
@@ -394,7 +394,7 @@ impl Journal {
         (self.last_taken, self.total_taken) = (self.last_taken + 1, self.total_taken + 1);
         replica_state.record_groups = self.count.of(self.total_taken);
         let absent = replica_state.fences.iter().flat_map(|fence| &fence.absent);
-        self.fenced_off.extend(absent.map(|node| (*node, self.last_taken)));
+        self.absent_in_fences.extend(absent.map(|node| (*node, self.last_taken)));
         let JournalRecord { kind, payload } =
             replica_state.record_after(self.replica_state.as_ref());
         self.push(kind, payload);
@@ -418,7 +418,7 @@ impl Journal {
         progress: &DrainProgress,
     ) -> Option<VersionVector> {
         self.last_logged = self.last_logged.max(record_group);
-        self.fenced_off.retain(|_, last| *last >= self.last_logged);
+        self.absent_in_fences.retain(|_, last| *last >= self.last_logged);
         if let Some(it) = self.pending.iter().rev().find(|it| it.number <= record_group) {
             self.announced = it.claims.announced.clone();
             self.logged_holds.clone_from(&it.claims.holds);

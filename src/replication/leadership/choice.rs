@@ -112,7 +112,7 @@ impl Leadership {
             ([connections, facts.view.hash(), facts.view.slot_map().hash()], self.own_service());
         let is_due = inputs != self.review.inputs
             || now.mono_ms >= self.review.deadline_ms().min(self.review.last_ms + REVIEW_MS)
-            || self.quorum.tenure.as_ref().is_some_and(Tenure::awaits_connected_voters);
+            || self.quorum.tenure.as_ref().is_some_and(Tenure::awaits_connected_nodes);
         if is_due {
             let review = &mut self.review;
             (review.inputs, review.last_ms, review.is_due) = (inputs, now.mono_ms, false);

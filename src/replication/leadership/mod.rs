@@ -184,7 +184,7 @@ impl Leadership {
         self.stay_if_overdue(now);
         if stall.is_some() {
             // The nodes that have voted so far may have followed another node since.
-            self.quorum.tenure.take_if(|it| it.awaits_connected_voters());
+            self.quorum.tenure.take_if(|it| it.awaits_connected_nodes());
         }
         self.review.was_frozen |= stall == Some(LongStall::Frozen);
         self.quorum.probe_ms = None;

@@ -5,7 +5,7 @@ use crate::caller::Now;
 use crate::effects::Effects;
 use crate::facts::Facts;
 use crate::peers::PeerState;
-use crate::quorum::{ConnectedVoters, PossibleVoter, Quorum, Tenure, VoteState};
+use crate::quorum::{GroupMember, Quorum, Tenure, VoteState, VoteWait};
 use crate::roster::RosterEntry;
 use crate::wire::Vote;
 use headcount_base::{MonoMs, NodeId};
@@ -45,18 +45,18 @@ impl Leadership {
             let mut tenure = Tenure::new(rng.random(), me, heartbeat_ms, now.mono_ms);
             match self.needs_quorum() {
                 true => (tenure.majorities, tenure.is_retry) = (self.majorities(facts), is_retry),
-                false => tenure.connected_voters = Some(ConnectedVoters::new(now.mono_ms)),
+                false => tenure.vote_wait = Some(VoteWait::new(now.mono_ms)),
             }
             self.quorum.tenure = Some(tenure);
         }
-        self.count_connected_voters(facts, &mut effects, now);
+        self.count_connected_votes(facts, &mut effects, now);
         effects
     }
 
     /// Establishes a tenure without `primary-quorum`, once the connected nodes have voted for it
     /// and this node has their data. This node then serves as the primary.
-    fn count_connected_voters(&mut self, facts: Facts, effects: &mut Effects, now: Now) {
-        let Some(tenure) = self.quorum.tenure.as_mut().filter(|it| it.awaits_connected_voters())
+    fn count_connected_votes(&mut self, facts: Facts, effects: &mut Effects, now: Now) {
+        let Some(tenure) = self.quorum.tenure.as_mut().filter(|it| it.awaits_connected_nodes())
         else {
             return;
         };
@@ -72,7 +72,7 @@ impl Leadership {
                 },
             };
             let writer = peer.replica().filter(|_| peer.has_sent_data(settings.silent_ms(), now));
-            PossibleVoter {
+            GroupMember {
                 node,
                 vote,
                 service: peer.service(),
@@ -85,7 +85,7 @@ impl Leadership {
                 is_pulled_from: peer.sync.is_pulling(),
             }
         };
-        let others: Vec<PossibleVoter> = facts.group().map(describe).collect();
+        let others: Vec<GroupMember> = facts.group().map(describe).collect();
         if tenure.establish_by_connected(&others, settings, now.mono_ms) {
             tracing::info!("This node is the primary of its group");
             self.quorum.served_without_majority += 1;

@@ -5,15 +5,15 @@
 //! the reply shows. docs/design/quorum.md has the rules Q1 to Q9.
 
 mod barrier;
-mod connected_voters;
 mod follower;
 mod tenure;
+mod vote_wait;
 mod voters;
 
 pub(crate) use barrier::Barrier;
-pub(crate) use connected_voters::{ConnectedVoters, PossibleVoter, VoteState};
 pub(crate) use follower::Follower;
 pub(crate) use tenure::{LEASE_HEARTBEATS, ProbeFacts, Tenure};
+pub(crate) use vote_wait::{GroupMember, VoteState, VoteWait};
 pub(crate) use voters::Majorities;
 
 use crate::wire::VoterRecord;

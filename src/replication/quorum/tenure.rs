@@ -6,7 +6,7 @@
 //! once it has those writes. The probe also names a *ceiling*, the time up to which the primary may
 //! use stamps.
 
-use super::{Barrier, ConnectedVoters, Majorities, PossibleVoter};
+use super::{Barrier, GroupMember, Majorities, VoteWait};
 use crate::caller::ConnectionId;
 use crate::settings::ReplicationSettings;
 use crate::wire::{Probe, VersionVector, Vote, VoterRecord, vector};
@@ -35,7 +35,7 @@ pub(crate) struct Tenure {
     pub(crate) majorities: Majorities,
     /// Without `primary-quorum`, the wait for the votes of the connected nodes. It is used in place
     /// of `majorities`, and the tenure sends no probes.
-    pub(crate) connected_voters: Option<ConnectedVoters>,
+    pub(crate) vote_wait: Option<VoteWait>,
     supporters: BTreeMap<NodeId, Supporter>,
     /// The upper bound of the writes of other replicas that this primary's replies may show.
     /// Followers need these writes before they confirm. It is `None` until the tenure is
@@ -89,7 +89,7 @@ struct Supporter {
     /// The writes of other replicas that no probe on that connection has named yet.
     needs: VersionVector,
     /// Whether the next probe has to carry the record of the voters.
-    lacks_voters: bool,
+    needs_voter_record: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -127,22 +127,22 @@ impl Tenure {
     }
 
     pub(crate) fn needs_majority(&self) -> bool {
-        self.connected_voters.is_none()
+        self.vote_wait.is_none()
     }
 
     /// Whether the tenure needs no majority, and has yet to be established.
-    pub(crate) fn awaits_connected_voters(&self) -> bool {
+    pub(crate) fn awaits_connected_nodes(&self) -> bool {
         !self.needs_majority() && !self.is_established()
     }
 
     /// Establishes a tenure that needs no majority, if none of the `others` has to be waited for.
     pub(crate) fn establish_by_connected(
         &mut self,
-        others: &[PossibleVoter],
+        others: &[GroupMember],
         settings: &ReplicationSettings,
         now_ms: MonoMs,
     ) -> bool {
-        let voters = self.connected_voters.as_mut();
+        let voters = self.vote_wait.as_mut();
         let have_voted = voters.is_some_and(|it| it.have_voted(others, settings, now_ms));
         self.base = have_voted.then(VersionVector::new);
         have_voted
@@ -233,7 +233,7 @@ impl Tenure {
                 is_probed: false,
                 connection: None,
                 needs: VersionVector::new(),
-                lacks_voters: true,
+                needs_voter_record: true,
             };
             self.supporters.insert(node, supporter);
         }
@@ -349,7 +349,7 @@ impl Tenure {
     /// Makes a probe due that a node confirms only once it has the record of the voters and the
     /// slot map on disk.
     fn probe_disks(&mut self) {
-        self.supporters.values_mut().for_each(|supporter| supporter.lacks_voters = true);
+        self.supporters.values_mut().for_each(|supporter| supporter.needs_voter_record = true);
         (self.needs_disk, self.regular_ms) = (true, MonoMs::ZERO);
     }
 
@@ -417,9 +417,9 @@ impl Tenure {
             it.is_probed = connection.is_some();
             let connection = connection?;
             if it.connection.replace(connection) != Some(connection) {
-                (it.needs, it.lacks_voters) = (self.base.clone()?, true);
+                (it.needs, it.needs_voter_record) = (self.base.clone()?, true);
             }
-            let voters = std::mem::take(&mut it.lacks_voters).then(|| facts.voters.clone());
+            let voters = std::mem::take(&mut it.needs_voter_record).then(|| facts.voters.clone());
             let needs = std::mem::take(&mut it.needs);
             let counts = it.counts_from <= self.confirmed.drain;
             Some((*node, Probe { vote: it.vote, drain, seq, ceiling_ms, needs, voters, counts }))

@@ -40,7 +40,7 @@ mod authenticator;
 use super::frame::{EncodedFrame, PeerFrame};
 use super::greeting::{Greeting, PeerRefusal, Resume};
 use super::lineage::Lineage;
-use authenticator::{Authenticator, marked, read_lineage, unproven};
+use authenticator::{Authenticator, read_lineage, unproven, with_lineage_suffix};
 use headcount_base::NodeId;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
@@ -178,7 +178,7 @@ pub struct Proven {
 impl<P: DialPurpose> HandshakeClient<P> {
     /// Starts a handshake as the dialler. `nonce` has to be random and used for nothing else.
     pub fn new(secret: &[u8], nonce: Nonce, purpose: P) -> HandshakeClient<P> {
-        HandshakeClient { secret: secret.to_vec(), nonce: marked(nonce), purpose }
+        HandshakeClient { secret: secret.to_vec(), nonce: with_lineage_suffix(nonce), purpose }
     }
 
     /// Returns the first frame to send.
@@ -245,7 +245,7 @@ impl Challenged {
 impl HandshakeServer {
     /// Starts a handshake as the acceptor. `nonce` has to be random and used for nothing else.
     pub fn new(secret: &[u8], nonce: Nonce) -> HandshakeServer {
-        HandshakeServer { secret: secret.to_vec(), nonce: marked(nonce) }
+        HandshakeServer { secret: secret.to_vec(), nonce: with_lineage_suffix(nonce) }
     }
 
     /// Answers the dialler's hello with a challenge.

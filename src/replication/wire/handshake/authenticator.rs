@@ -83,7 +83,7 @@ impl Authenticator {
 }
 
 /// Ends a nonce with `READS_LINEAGE`, which tells the other side that this node reads lineages.
-pub(super) fn marked(mut nonce: Nonce) -> Nonce {
+pub(super) fn with_lineage_suffix(mut nonce: Nonce) -> Nonce {
     nonce.last_chunk_mut().into_iter().for_each(|end| *end = *READS_LINEAGE);
     nonce
 }

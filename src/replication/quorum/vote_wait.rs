@@ -19,7 +19,7 @@ pub(crate) enum VoteState {
 
 /// What this node knows of another member of its group.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct PossibleVoter {
+pub(crate) struct GroupMember {
     pub(crate) node: NodeId,
     pub(crate) vote: VoteState,
     pub(crate) service: Service,
@@ -40,22 +40,22 @@ pub(crate) struct PossibleVoter {
 
 /// The wait for the votes and the data of the connected nodes.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct ConnectedVoters {
+pub(crate) struct VoteWait {
     began_ms: MonoMs,
     /// When data that the tenure waits for was last seen to arrive.
     progress_ms: MonoMs,
 }
 
-impl ConnectedVoters {
-    pub(crate) fn new(now_ms: MonoMs) -> ConnectedVoters {
-        ConnectedVoters { began_ms: now_ms, progress_ms: now_ms }
+impl VoteWait {
+    pub(crate) fn new(now_ms: MonoMs) -> VoteWait {
+        VoteWait { began_ms: now_ms, progress_ms: now_ms }
     }
 
     /// Whether the tenure may stop waiting for the `others` of its group. That is so once each of
     /// them has voted or is taken to be down, or once no data has arrived for too long.
     pub(crate) fn have_voted(
         &mut self,
-        others: &[PossibleVoter],
+        others: &[GroupMember],
         settings: &ReplicationSettings,
         now_ms: MonoMs,
     ) -> bool {
@@ -63,7 +63,7 @@ impl ConnectedVoters {
             self.progress_ms = now_ms;
         }
         let awaited = awaited(others, settings);
-        let Some(PossibleVoter { node, .. }) = awaited.first() else { return true };
+        let Some(GroupMember { node, .. }) = awaited.first() else { return true };
         let timeouts = if awaited.iter().any(|it| it.is_busy) { BUSY_TIMEOUTS } else { 1 };
         let limit_ms = (timeouts * settings.node_timeout_ms).max(2 * settings.silent_ms());
         let is_overdue = now_ms.since(self.progress_ms) >= limit_ms;
@@ -79,7 +79,7 @@ impl ConnectedVoters {
     /// Whether data is arriving that the tenure waits for. That is either a member's backlog from
     /// before the tenure, after which its vote is queued, or a round that may bring the data which
     /// a vote has named.
-    fn is_data_arriving(&self, others: &[PossibleVoter]) -> bool {
+    fn is_data_arriving(&self, others: &[GroupMember]) -> bool {
         others.iter().any(|other| match other.vote {
             VoteState::Missing => other.backlog_since_ms.is_some_and(|it| it <= self.began_ms),
             VoteState::Fetching => others.iter().any(|it| it.is_pulled_from),
@@ -89,22 +89,19 @@ impl ConnectedVoters {
 }
 
 /// Returns the members whose vote or data is missing, and that may still be running.
-fn awaited<'v>(
-    others: &'v [PossibleVoter],
-    settings: &ReplicationSettings,
-) -> Vec<&'v PossibleVoter> {
+fn awaited<'v>(others: &'v [GroupMember], settings: &ReplicationSettings) -> Vec<&'v GroupMember> {
     let votes = others.iter().filter(|it| it.vote != VoteState::Missing).count();
     let has_majority = 2 * (votes + 1) > others.len() + 1;
     // If this node has lost several peers at once, it is more likely to be cut off than to be the
     // only survivor. It then waits longer for them.
-    let is_just_lost = |it: &&PossibleVoter| {
+    let is_just_lost = |it: &&GroupMember| {
         it.was_heard
             && !it.is_connected
             && it.service != Service::Ending
             && it.silence_ms < settings.failover_ms()
     };
     let has_lost_several = others.iter().filter(is_just_lost).count() > 1;
-    let is_awaited = |it: &&PossibleVoter| match it.vote {
+    let is_awaited = |it: &&GroupMember| match it.vote {
         VoteState::Fetched => false,
         VoteState::Fetching => true,
         VoteState::Missing if it.is_connected || it.is_busy => true,
@@ -122,53 +119,53 @@ fn awaited<'v>(
 mod tests {
     use super::*;
 
-    fn connected() -> PossibleVoter {
-        PossibleVoter { service: Service::Since(2), is_connected: true, ..PossibleVoter::default() }
+    fn connected() -> GroupMember {
+        GroupMember { service: Service::Since(2), is_connected: true, ..GroupMember::default() }
     }
 
     /// The time after which a node serves, if the only other one stays as it is.
-    fn serves_after_ms(other: &PossibleVoter) -> Option<u64> {
+    fn serves_after_ms(other: &GroupMember) -> Option<u64> {
         let (mut voters, settings) =
-            (ConnectedVoters::new(MonoMs::ZERO), ReplicationSettings::for_tests(1));
+            (VoteWait::new(MonoMs::ZERO), ReplicationSettings::for_tests(1));
         (0..40_000).step_by(100).find(|now_ms| {
-            let other = PossibleVoter { silence_ms: *now_ms, ..other.clone() };
+            let other = GroupMember { silence_ms: *now_ms, ..other.clone() };
             voters.have_voted(&[other], &settings, MonoMs::new(*now_ms))
         })
     }
 
     #[test]
     fn every_wait_for_a_vote_ends() {
-        let lost = PossibleVoter { is_connected: false, ..connected() };
+        let lost = GroupMember { is_connected: false, ..connected() };
         assert_eq!(serves_after_ms(&connected()), Some(5000));
-        assert_eq!(serves_after_ms(&PossibleVoter { is_busy: true, ..connected() }), Some(30_000));
+        assert_eq!(serves_after_ms(&GroupMember { is_busy: true, ..connected() }), Some(30_000));
         assert_eq!(serves_after_ms(&lost), Some(1700));
-        assert_eq!(serves_after_ms(&PossibleVoter { is_busy: true, ..lost.clone() }), Some(30_000));
-        assert_eq!(serves_after_ms(&PossibleVoter { service: Service::Ending, ..lost }), Some(0));
+        assert_eq!(serves_after_ms(&GroupMember { is_busy: true, ..lost.clone() }), Some(30_000));
+        assert_eq!(serves_after_ms(&GroupMember { service: Service::Ending, ..lost }), Some(0));
     }
 
     #[test]
     fn a_majority_that_has_just_started_waits_for_the_other_member() {
-        let friend = PossibleVoter { vote: VoteState::Fetched, ..connected() };
+        let friend = GroupMember { vote: VoteState::Fetched, ..connected() };
         for (was_heard, silence_ms, serves) in
             [(true, 0, true), (false, 0, false), (false, 1700, true)]
         {
             let others =
-                [friend.clone(), PossibleVoter { was_heard, silence_ms, ..Default::default() }];
+                [friend.clone(), GroupMember { was_heard, silence_ms, ..Default::default() }];
             let (mut voters, settings) =
-                (ConnectedVoters::new(MonoMs::ZERO), ReplicationSettings::for_tests(1));
+                (VoteWait::new(MonoMs::ZERO), ReplicationSettings::for_tests(1));
             assert_eq!(voters.have_voted(&others, &settings, MonoMs::ZERO), serves);
         }
     }
 
     #[test]
     fn a_tenure_waits_for_as_long_as_earlier_writes_keep_arriving() {
-        let lagging = |ms| PossibleVoter { backlog_since_ms: Some(MonoMs::new(ms)), ..connected() };
+        let lagging = |ms| GroupMember { backlog_since_ms: Some(MonoMs::new(ms)), ..connected() };
         assert_eq!(serves_after_ms(&lagging(0)), None);
         assert_eq!(serves_after_ms(&lagging(1)), Some(5000));
-        let pulled = PossibleVoter { is_pulled_from: true, ..connected() };
+        let pulled = GroupMember { is_pulled_from: true, ..connected() };
         assert_eq!(serves_after_ms(&pulled), Some(5000));
-        let ahead = PossibleVoter { vote: VoteState::Fetching, ..connected() };
+        let ahead = GroupMember { vote: VoteState::Fetching, ..connected() };
         assert_eq!(serves_after_ms(&ahead), Some(5000));
-        assert_eq!(serves_after_ms(&PossibleVoter { is_pulled_from: true, ..ahead }), None);
+        assert_eq!(serves_after_ms(&GroupMember { is_pulled_from: true, ..ahead }), None);
     }
 }
