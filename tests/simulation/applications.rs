@@ -84,12 +84,15 @@ fn run_keys(seed: u64) -> Result<(), String> {
     })
 }
 
-/// Reports all seeds that fail: in full, or by one line each with `HEADCOUNT_SIMULATION_LIST`.
+/// Reports all seeds that fail: in full, or by their symptom and their features alone with
+/// `HEADCOUNT_SIMULATION_LIST`.
 fn explore(count: u64, run: fn(u64) -> Result<(), String>) {
     let lists = std::env::var_os("HEADCOUNT_SIMULATION_LIST").is_some();
     let failures = seeds(count).filter_map(|seed| Some((seed, run(seed).err()?)));
     let printed = failures.map(|(seed, error)| {
-        let lines = error.lines().take(if lists { 1 } else { usize::MAX });
+        let is_shown =
+            |(at, line): &(usize, &str)| !lists || *at == 0 || line.starts_with("Features");
+        let lines = error.lines().enumerate().filter(is_shown).map(|(_, line)| line);
         println!("HEADCOUNT_SEED={seed}: {}", Vec::from_iter(lines).join("\n"));
     });
     assert_eq!(printed.count(), 0, "seeds that failed");

@@ -3,7 +3,7 @@
 use super::counted;
 use super::scenario::{PATIENCE_MS, Scenario};
 use crate::simulator::plan::NodeIndex;
-use crate::simulator::transcript::brief;
+use crate::simulator::transcript::describe;
 use headcount_base::key_slot;
 use headcount_replication::{Owner, Sender};
 use headcount_store::{KeyRef, Keys};
@@ -93,7 +93,7 @@ impl Scenario {
             && let Some(process) = &self.world.nodes[node].process
         {
             let state = process.keyspace.states().get(0, counted::key_of(name).as_bytes());
-            line.extend(state.map(|it| format!("\n    {}", brief(&it))));
+            line.extend(state.map(|it| format!("\n    {}", describe(&it))));
         }
         self.transcripts.entry(name.to_owned()).or_default().push(line);
     }

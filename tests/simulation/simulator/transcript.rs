@@ -14,17 +14,13 @@ impl World {
         if self.log.is_none() {
             return;
         }
-        let shows_states = std::env::var_os("HEADCOUNT_SIMULATION_STATES").is_some();
         for index in 0..self.nodes.len() {
             for key_id in self.history.key_ids().collect::<Vec<_>>() {
                 let wall_ms = self.now(index).wall_ms;
                 let Some(process) = &self.nodes[index].process else { continue };
-                let known = match is_typed(key_id) {
-                    _ if shows_states => {
-                        format!("{:?}", state(&process.keyspace, key_id, wall_ms.get()))
-                    }
+                let known = match is_typed(key_id) && !shows_full_states() {
                     true => visible_value(&process.keyspace, key_of(key_id), wall_ms.get()),
-                    false => brief(&state(&process.keyspace, key_id, wall_ms.get())),
+                    false => describe(&state(&process.keyspace, key_id, wall_ms.get())),
                 };
                 if self.known.get(&(index, key_id)) != Some(&known) {
                     self.note(|| format!("node {index} knows of {}: {known}", show(key_id)));
@@ -33,6 +29,15 @@ impl World {
             }
         }
     }
+}
+
+fn shows_full_states() -> bool {
+    std::env::var_os("HEADCOUNT_SIMULATION_STATES").is_some()
+}
+
+/// Formats the state of a key: briefly, or in full if `HEADCOUNT_SIMULATION_STATES` is set.
+pub fn describe(key: &Key) -> String {
+    if shows_full_states() { format!("{key:?}") } else { brief(key) }
 }
 
 /// Formats the state of a key on one line: the id, the deadline and the content of each
