@@ -103,6 +103,12 @@ fn all_applications_get_right_replies_whatever_is_turned_on() {
     explore(LIFE_SEEDS, run_all);
 }
 
+/// The primary is killed or cut off, which takes all stamps ahead of the clocks.
+#[test]
+fn a_limiter_gets_its_deadline_just_after_a_failover() {
+    assert_eq!([520_000_120, 520_100_018].into_iter().try_for_each(run_all), Ok(()));
+}
+
 #[test]
 fn limiters_and_sessions_get_what_they_would_from_one_server() {
     explore(40, run);

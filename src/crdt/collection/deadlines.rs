@@ -81,10 +81,8 @@ impl<V: Value> Member<V> {
                 && !expiry.had_passed_at(offer.stamp)
         };
         let applies = |offer: &&Dot| {
-            let added = self.last_addition();
             let reach_ms = self.value.clearing_write().map_or(REACH_MS, |_| SAME_REQUEST_MS);
-            added.ms() <= offer.stamp.ms() + reach_ms
-                && !Expiry { set_at: offer.stamp, ..offer.expiry() }.had_passed_at(added)
+            self.last_addition().ms() <= offer.stamp.ms() + reach_ms
                 && !is_planted!(MemberOfferIgnored)
         };
         self.offers().filter(follows).filter(applies).min_by_key(|it| it.tag())

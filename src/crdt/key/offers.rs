@@ -71,9 +71,10 @@ impl Generation {
     }
 
     /// Whether the `deadline` of the generation `of` applies to this one, which has none.
-    fn may_adopt(&self, of: Tag, deadline: DeadlineRegister, created: Stamp) -> bool {
+    fn may_adopt(&self, of: Tag, deadline: DeadlineRegister, created: Stamp, now_ms: u64) -> bool {
         let (tag, own) = (deadline.tag(), self.deadline.tag());
-        let is_in_time = created < tag.stamp || !deadline.is_past(created.ms());
+        // After a failover stamps are ahead of the clocks, but nothing is created in the future.
+        let is_in_time = created < tag.stamp || !deadline.is_past(created.ms().min(now_ms));
         if !of.replica.is_for_deadlines() {
             return is_in_time && tag > self.id.max(own);
         }
@@ -152,7 +153,7 @@ impl Key {
                     (adoption == Adoption::Confirmed
                         || of.replica.is_for_deadlines()
                         || !deadline.is_past(write.now_ms))
-                        && mine.may_adopt(of, deadline, created)
+                        && mine.may_adopt(of, deadline, created, write.now_ms)
                 }
             };
             let all = self.generations.iter().map(|it| (it.id, it.deadline));

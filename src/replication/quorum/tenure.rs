@@ -18,6 +18,10 @@ use std::collections::{BTreeMap, VecDeque};
 const LAG_MAX: u64 = 1_024;
 /// A confirmation lets the primary execute commands for this many intervals of heartbeats.
 pub(crate) const LEASE_HEARTBEATS: u64 = 3;
+/// A ceiling is this many heartbeats ahead of the clock: one until the next probe, and one to
+/// spare. If the primary is killed, the stamps of all nodes jump that far ahead. Races with shorter
+/// deadlines are then judged by wrong times, so the distance must not exceed a second.
+const CEILING_HEARTBEATS: u64 = 2;
 /// If at least this many clients were waiting at the last confirmation, the next probe waits until
 /// as many clients wait again. Sharing a probe pays, because it costs as much CPU time as the
 /// requests of about ten clients.
@@ -393,7 +397,7 @@ impl Tenure {
     ) -> Vec<(NodeId, Probe)> {
         let ProbeFacts { drain, seq, clients, now_ms, .. } = *facts;
         let last = self.unconfirmed.back().unwrap_or(&self.confirmed);
-        let ahead_ms = LEASE_HEARTBEATS * self.heartbeat_ms + self.round_trip_ms;
+        let ahead_ms = CEILING_HEARTBEATS * self.heartbeat_ms + self.round_trip_ms;
         let ceiling_ms = match self.released_ms {
             Some(_) => facts.stamp_ms,
             None => (facts.clock_ms + ahead_ms)

@@ -170,6 +170,20 @@ fn an_expire_that_overtakes_the_first_write_applies_to_it() {
     }
 }
 
+/// A new primary takes the stamps of all nodes ahead of their clocks.
+#[test]
+fn an_expire_that_overtakes_the_first_write_applies_while_stamps_are_ahead() {
+    for (nth, write) in WRITES.into_iter().enumerate() {
+        let mut mesh = Mesh::new();
+        mesh.nodes[0].observe(Stamp::at_ms(START_MS + 1_001));
+        mesh.nodes[1].observe(Stamp::at_ms(START_MS + 1_000));
+        write(&mut open(&mesh, 0), 1);
+        open(&mesh, 1).offer_deadline(key(), START_MS + 300);
+        mesh.spread();
+        assert_eq!(deadlines(&mesh), [Some(Some(START_MS + 300)); 3], "write {nth}");
+    }
+}
+
 #[test]
 fn an_expire_that_found_nothing_spares_a_key_that_is_created_later() {
     for (nth, write) in WRITES.into_iter().enumerate() {

@@ -3,6 +3,7 @@
 use crate::store::deadlines::{key, open};
 use crate::store::key_expiry::{drain, send};
 use crate::support::mesh::{Mesh, START_MS};
+use headcount_base::Stamp;
 use headcount_store::{DrainTarget, Kind, MemberDeadline, MemberExpiry, Missing};
 
 const ANN: &[u8] = b"ann";
@@ -104,6 +105,15 @@ fn a_deadline_that_overtakes_its_member_applies_but_revives_nothing() {
         race.add(0, 1).expire(1, 1_000).result(Some(1)).wait(1_000).result(None);
         race.expire(2, HOUR_MS).result(None).expire(1, HOUR_MS).result(None);
         race.add(0, 7).result(Some(7)).wait(HOUR_MS).result(Some(7));
+    }
+}
+
+/// A new primary takes the stamps of the nodes ahead of their clocks.
+#[test]
+fn a_deadline_that_overtakes_its_member_applies_while_stamps_are_ahead() {
+    for mut race in races() {
+        race.0.nodes[0].observe(Stamp::at_ms(START_MS + 1_000));
+        race.add(0, 1).expire(1, 300).result(Some(1)).wait(300).result(None);
     }
 }
 
