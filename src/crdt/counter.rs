@@ -71,6 +71,13 @@ impl Counter {
         Counter { created: tag.stamp, base, ..Counter::default() }
     }
 
+    /// Creates a counter whose only state is a tombstone that removes nothing: that of a base which
+    /// was written before all others. It has no stamp of creation, which would outlast it.
+    pub(super) fn with_empty_tombstone() -> Counter {
+        let base = Register::written(Tag { stamp: Stamp(1), ..Tag::NEVER }, None);
+        Counter { base, ..Counter::default() }
+    }
+
     /// The stamp at which the key last became a string.
     pub fn created(&self) -> Stamp {
         self.created

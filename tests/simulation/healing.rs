@@ -99,3 +99,9 @@ fn batches_that_wait_for_each_other_are_merged() {
         heals_in_time,
     );
 }
+
+/// A node gets an EXPIRE but not the key, and then a client creates the key there.
+#[test]
+fn a_creation_keeps_a_deadline_that_has_overtaken_its_key() {
+    explore_by("healing", [106_302_091, 106_402_139].into_iter().map(plan), heals_in_time);
+}

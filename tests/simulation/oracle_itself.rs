@@ -59,8 +59,10 @@ fn run(seed: u64) -> Result<(), String> {
             author,
             last_stamp: &mut last_stamps[node],
             delivers_in_order: true,
+            kept_deadlines: Vec::new(),
         };
         client.run(&commands.draw(&mut random))?;
+        assert_eq!(client.kept_deadlines, [], "a whole state has the value with its deadline");
     }
     for _ in 0..2 {
         for (from, to) in [(0, 1), (1, 2), (2, 0), (1, 0), (2, 1), (0, 2)] {

@@ -38,7 +38,7 @@ impl ExternalWrite {
 impl Key {
     /// Changes the external writer's part of a string or counter.
     pub fn edit_string_external(&mut self, write: &Write, edit: impl FnOnce(&mut Counter)) {
-        self.clear_deadlines_if_missing(write.now_ms);
+        self.clear_deadlines_if_missing(write);
         let counter = &mut self.writable(write).counter;
         let mut part = counter.written_by(write.replica().node);
         edit(&mut part);
@@ -109,7 +109,7 @@ impl Key {
         write: &Write,
         edit: impl FnOnce(&mut Collection<V>),
     ) {
-        self.clear_deadlines_if_missing(write.now_ms);
+        self.clear_deadlines_if_missing(write);
         let collections = &mut self.writable(write).collections;
         edit(V::among_mut(collections).get_or_insert_default());
         collections.drop_blank();

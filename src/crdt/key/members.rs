@@ -92,7 +92,7 @@ impl Key {
         name: &[u8],
         deadline: MemberDeadline,
     ) -> (bool, MemberDeadline) {
-        self.clear_deadlines_if_missing(write.now_ms);
+        self.clear_deadlines_if_missing(write);
         let present = self.member_deadline_ms::<V>(write.now_ms, name);
         (present.is_none(), deadline.given(present))
     }
@@ -178,7 +178,7 @@ impl Key {
 
     /// Inserts an element into a list. No other element may have the fractional index `position`.
     pub fn put_element(&mut self, write: &Write, position: &[u8], string: &[u8]) {
-        self.clear_deadlines_if_missing(write.now_ms);
+        self.clear_deadlines_if_missing(write);
         self.newest_members::<ListElement>(write).put_in(write, position, string);
     }
 

@@ -10,6 +10,7 @@ mod late_writes;
 mod members;
 mod offers;
 mod overlays;
+mod overtaking;
 mod repeats;
 mod retired;
 mod scores;
@@ -175,7 +176,7 @@ impl Key {
 
     /// Adds to the counter of the newest generation (INCR).
     pub fn add(&mut self, write: &Write, by: i128) {
-        self.clear_deadlines_if_missing(write.now_ms);
+        self.clear_deadlines_if_missing(write);
         self.flatten_if(write, Generation::is_overlaid);
         if by == 0 && self.kind(write.now_ms).is_none() {
             // A counter cell without increments is not visible, so `INCRBY k 0` on a missing key
@@ -194,7 +195,7 @@ impl Key {
             return false;
         };
         if !by.is_zero() || !is_shown {
-            self.clear_deadlines_if_missing(write.now_ms);
+            self.clear_deadlines_if_missing(write);
             self.flatten_if(write, Generation::is_overlaid);
             // Adding 0 creates a missing key and normalises the number: `3.0` becomes `3`. It must
             // not write the base as SET does, because that could win over a concurrent SET.
@@ -206,7 +207,7 @@ impl Key {
     /// Writes the whole string (SET, and commands that write a changed copy, such as APPEND and
     /// SETRANGE).
     pub fn set_string(&mut self, write: &Write, value: &[u8], deadline: Deadline) {
-        self.clear_deadlines_if_missing(write.now_ms);
+        self.clear_deadlines_if_missing(write);
         self.generations.iter_mut().for_each(|generation| generation.delete(write));
         self.writable(write).counter.write(write.tag, value);
         match deadline {
@@ -273,15 +274,16 @@ impl Key {
                 generation.counter.write_nothing(write.tag);
             }
         }
-        if write.tombstones == Tombstones::Drop {
-            self.clear_deadlines_if_missing(write.now_ms);
+        match write.tombstones {
+            Tombstones::Drop => self.clear_deadlines_if_missing(write),
+            Tombstones::Keep(_) => self.note_removed(write.now_ms),
         }
     }
 
     /// Deletes or replaces the string that a client has read (GETDEL, GETSET). Expired increments
     /// stay: the client has not got them, and another node may have renewed them.
     pub fn take_string(&mut self, write: &Write, replacement: Option<&[u8]>) {
-        self.clear_deadlines_if_missing(write.now_ms);
+        self.clear_deadlines_if_missing(write);
         let is_spared = |it: &Generation| it.is_past(write.now_ms) && it.counter.is_counted();
         let taken = self.generations.iter_mut().filter(|it| !is_spared(it));
         taken.for_each(|generation| generation.delete(write));
@@ -336,10 +338,13 @@ impl Key {
     }
 
     /// Clears the deadlines of a key that users do not see, so that a new key begins without one.
-    fn clear_deadlines_if_missing(&mut self, now_ms: u64) {
-        if self.kind(now_ms).is_none() {
-            self.present_mut(now_ms).for_each(|generation| generation.deadline.reset());
-            self.withdraw_offers(now_ms);
+    /// A deadline that has arrived ahead of its value stays, because that key was never removed.
+    fn clear_deadlines_if_missing(&mut self, write: &Write) {
+        if self.kind(write.now_ms).is_none() {
+            if write.tombstones == Tombstones::Drop || !self.awaits_value(write.now_ms) {
+                self.present_mut(write.now_ms).for_each(|generation| generation.deadline.reset());
+            }
+            self.withdraw_offers(write.now_ms);
         }
     }
 

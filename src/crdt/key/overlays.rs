@@ -31,7 +31,7 @@ impl Key {
     /// A cleared bit is also cleared in older generations that have it set. Otherwise it would
     /// come back when the newest one expires.
     pub fn put_bits(&mut self, write: &Write, bits: impl IntoIterator<Item = (u32, bool)>) {
-        self.clear_deadlines_if_missing(write.now_ms);
+        self.clear_deadlines_if_missing(write);
         self.flatten_if(write, Generation::blocks_bits);
         self.writable(write);
         let Some((newest, older)) = self.split_newest() else { return };
@@ -50,7 +50,7 @@ impl Key {
     /// Raises registers over the visible string, which must be a HyperLogLog or missing (PFADD,
     /// PFMERGE). A string with bits over it is first flattened into the base, as by SET.
     pub fn raise_registers(&mut self, write: &Write, raised: impl IntoIterator<Item = (u16, u8)>) {
-        self.clear_deadlines_if_missing(write.now_ms);
+        self.clear_deadlines_if_missing(write);
         self.flatten_if(write, Generation::blocks_registers);
         let counter = &mut self.writable(write).counter;
         let each = raised.into_iter();

@@ -168,8 +168,8 @@ impl Entry {
         members_in: impl Fn(&mut State) -> Option<&mut T>,
         edit: impl FnOnce(EditTarget<'_, T>) -> R,
     ) -> R {
-        let is_past = self.is_past(write.now_ms);
-        if let (Some(members), false) = (self.state.in_place().and_then(members_in), is_past) {
+        let needs_key = self.is_past(write.now_ms) || was_empty && self.may_await_members();
+        if let (Some(members), false) = (self.state.in_place().and_then(members_in), needs_key) {
             let edited = edit(EditTarget::Members(members));
             if was_empty {
                 self.clear_deadline_if_filled();

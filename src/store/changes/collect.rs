@@ -237,6 +237,7 @@ impl TombstoneCollector<'_> {
         let mut state = entry.take_key(self.keyspace.me());
         let Collected { resets, waits, is_unfinished } = edit(entry, &mut state);
         entry.recall_newest(&mut state);
+        state.note_removed(now_ms);
         let is_empty = state.generations().is_empty();
         let is_gone = is_empty && !entry.flags.has(DIRTY);
         entry.set_key(state, self.keyspace.me(), now_ms);

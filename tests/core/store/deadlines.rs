@@ -1,9 +1,10 @@
 //! A write that survives a concurrent removal keeps the deadline under which it was made.
 
+use crate::store::key_expiry::send;
 use crate::support::mesh::{Mesh, START_MS};
 use headcount_base::{Replica, Stamp};
 use headcount_crdt::wire::{Decoder, Encoder};
-use headcount_crdt::{Deadline, PartName};
+use headcount_crdt::{Counter, Deadline, PartName};
 use headcount_store::{
     ChangeHistory, End, EntryId, KeyRef, Keys, Keyspace, MemberDeadline, Missing, Mode, Readers,
 };
@@ -130,5 +131,62 @@ fn a_deleted_key_is_collected_before_its_deadline() {
         let mut mesh = deleted_on(0, write);
         (0..3).for_each(|_| mesh.collect(&[true; 3]));
         assert!(mesh.nodes.iter().all(|node| node.states().get(0, key().name).is_none()));
+    }
+}
+
+/// Node 2 has the EXPIRE of node 1, but not the write of node 0 that has created the key.
+fn overtaken(write: fn(&mut Keys<'_>, u8)) -> Mesh {
+    let mut mesh = Mesh::new();
+    write(&mut open(&mesh, 0), 1);
+    send(&mut mesh, 0, 1);
+    assert!(open(&mesh, 1).set_deadline(key(), Some(DEADLINE_MS)));
+    send(&mut mesh, 1, 2);
+    mesh.now_ms += 1;
+    mesh
+}
+
+#[test]
+fn a_creation_keeps_a_deadline_that_has_overtaken_its_key() {
+    let bits: fn(&mut Keys<'_>, u8) =
+        |keys, number| _ = keys.put_bits(key(), [(number.into(), true)].into_iter());
+    for (nth, write) in WRITES.into_iter().chain([bits]).enumerate() {
+        let mut mesh = overtaken(write);
+        write(&mut open(&mesh, 2), 2);
+        mesh.spread();
+        assert_eq!(deadlines(&mesh), [Some(Some(DEADLINE_MS)); 3], "write {nth}");
+    }
+}
+
+#[test]
+fn a_replacement_clears_a_deadline_that_has_overtaken_its_key() {
+    for (nth, write) in WRITES.into_iter().enumerate() {
+        let mut mesh = overtaken(write);
+        open(&mesh, 2).replace_set(key(), [&b"ann"[..]]);
+        mesh.spread();
+        assert_eq!(deadlines(&mesh), [Some(None); 3], "write {nth}");
+    }
+}
+
+/// The deadline of a set outlasts the tombstones of its members by one collection. Node 2 has not
+/// collected, and its DEL sends nothing but that deadline.
+#[test]
+fn a_set_that_is_filled_again_has_no_deadline() {
+    for (collections, creator) in (0..4).flat_map(|count| [(count, 0), (count, 1)]) {
+        let (mut mesh, write) = (Mesh::new(), WRITES[2]);
+        write(&mut open(&mesh, 0), 1);
+        assert!(open(&mesh, 0).set_deadline(key(), Some(DEADLINE_MS)));
+        mesh.spread();
+        let removed = open(&mesh, 0).edit_set(key(), Missing::Skip, |it| it.remove(&[1]));
+        assert_eq!(removed, Ok(Some(true)));
+        mesh.spread();
+        (0..collections).for_each(|_| mesh.collect(&[true, true, false]));
+        assert!(!open(&mesh, 2).delete(key()));
+        mesh.spread();
+        write(&mut open(&mesh, creator), 2);
+        mesh.spread();
+        assert_eq!(deadlines(&mesh), [Some(None); 3], "after {collections} collections");
+        (0..3).for_each(|_| mesh.collect(&[true; 3]));
+        let state = mesh.nodes[creator].states().get(0, key().name).expect("a state");
+        assert_eq!(*state.generations()[0].counter(), Counter::default(), "it is not compact");
     }
 }

@@ -27,6 +27,8 @@ pub struct Client<'a> {
     pub last_stamp: &'a mut u64,
     /// Whether a node that has one batch of a process also has all earlier ones.
     pub delivers_in_order: bool,
+    /// The missing keys that a write has created with a deadline of which the command said nothing.
+    pub kept_deadlines: Vec<(KeyId, u64)>,
 }
 
 /// The changes that a command should make to each key.
@@ -72,7 +74,7 @@ impl Client<'_> {
             let (id, now_ms) = (self.history.len() - 1, self.author.now_ms);
             let after = look(self.keyspace, *key_id, now_ms)?;
             let replied = Replied { id, now_ms, before: views[key_id].clone(), after };
-            replied.check(*key_id, intents)?;
+            self.kept_deadlines.extend(replied.check(*key_id, intents)?.map(|it| (*key_id, it)));
             self.history.record_reply(*key_id, replied);
         }
         Ok(())

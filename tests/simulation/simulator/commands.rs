@@ -44,15 +44,20 @@ impl World {
             tolerance: &self.tolerance,
             author: Author { origin, replica, now_ms: now_ms.get(), is_alone },
             last_stamp: &mut process.last_stamp,
+            kept_deadlines: Vec::new(),
         };
         let (first, is_logging) = (client.history.len(), self.log.is_some());
         let done = client.run(command);
+        let kept_deadlines = client.kept_deadlines;
         process.write_redo(now);
         self.note_acknowledged(index);
         for id in (first..self.history.len()).filter(|_| is_logging) {
             let text = self.history.show(id);
             self.note(|| format!("node {index} acknowledges {text}"));
         }
-        done
+        done?;
+        kept_deadlines
+            .into_iter()
+            .try_for_each(|kept| self.check_kept_deadline((index, first), kept))
     }
 }

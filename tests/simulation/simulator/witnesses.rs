@@ -141,7 +141,7 @@ impl World {
     }
 
     /// Whether the running process of a node has acknowledged the event, or was seen to have it.
-    fn is_known_to_have(&self, node: NodeIndex, id: EventId) -> bool {
+    pub fn is_known_to_have(&self, node: NodeIndex, id: EventId) -> bool {
         let Some(process) = &self.nodes[node].process else { return false };
         let boot = &self.boots[self.history.event(id).origin.process];
         boot.memory == self.nodes[node].memory && self.is_kept(id)

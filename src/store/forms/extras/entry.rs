@@ -132,6 +132,13 @@ impl Entry {
         }
     }
 
+    /// Whether the deadline of an empty collection may have arrived ahead of its members. Only the
+    /// whole key can tell.
+    pub(crate) fn may_await_members(&self) -> bool {
+        self.expires_at_ms() != NEVER_EXPIRES
+            && self.state.members().is_some_and(|it| it.as_full().is_none_or(|it| it.is_blank()))
+    }
+
     /// Clears the old deadline of an emptied collection that has just got members again, without a
     /// new stamp. If the collection is still empty, the deadline stays, for members that other
     /// nodes may have added.

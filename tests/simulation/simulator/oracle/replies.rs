@@ -1,9 +1,10 @@
 //! What one server would show of a string or a set, with or without deadlines.
 
 use super::super::keys::{KeyId, Use, show, use_of};
+use super::super::plan::NodeIndex;
 use super::super::world::World;
 use super::contents::View;
-use super::history::EventId;
+use super::history::{Effect, EventId};
 use super::recorder::Intent;
 use headcount_base::number::parse_i64;
 use headcount_crdt::{Deadline, MemberDeadline};
@@ -102,10 +103,18 @@ impl View {
 }
 
 impl Replied {
-    /// Checks that a command has done on its own node what it does on one server.
-    pub fn check(&self, key_id: KeyId, intents: &[Intent]) -> Result<(), String> {
+    /// Checks that a command has done on its own node what it does on one server. If a write that
+    /// keeps the deadline has created the key with one, returns that deadline for
+    /// [`World::check_kept_deadline`].
+    pub fn check(&self, key_id: KeyId, intents: &[Intent]) -> Result<Option<u64>, String> {
         let Replied { before, after, .. } = self;
-        let expected = intents.iter().fold(before.clone(), View::after);
+        let keeps = matches!(
+            intents,
+            [Intent::Add(_) | Intent::Zero | Intent::Insert(_) | Intent::Base(_, Deadline::Keep)]
+        );
+        let kept_ms = after.expires_at_ms().filter(|_| keeps && *before == View::Nothing);
+        let kept = kept_ms.map(|at_ms| Intent::Expire(Some(at_ms)));
+        let expected = intents.iter().chain(&kept).fold(before.clone(), View::after);
         // A set hides a string that another node has written at the same time, until it is empty.
         let is_revealed = use_of(key_id) == Use::Mixed
             && matches!(
@@ -113,7 +122,7 @@ impl Replied {
                 ([Intent::Remove(_)], View::Nothing, View::Text(..))
             );
         match *after == expected || is_revealed {
-            true => Ok(()),
+            true => Ok(kept_ms),
             false => {
                 Err(format!("{} shows {after:?} after {intents:?} on {before:?}", show(key_id)))
             }
@@ -122,6 +131,29 @@ impl Replied {
 }
 
 impl World {
+    /// Checks a deadline that a key had as soon as a client of a node had created it, in the
+    /// event `first` or later. On one server the key would have existed with that deadline. So an
+    /// earlier command must have seen the deadline, and the node must lack an earlier write.
+    pub fn check_kept_deadline(
+        &self,
+        (node, first): (NodeIndex, EventId),
+        (key_id, at_ms): (KeyId, u64),
+    ) -> Result<(), String> {
+        let earlier = || self.history.of(key_id).filter(|(id, _)| *id < first);
+        let of_typed = earlier().filter_map(|(_, event)| match &event.effect {
+            Effect::Typed(done) => done.after.expires_at_ms,
+            _ => None,
+        });
+        let replies = self.history.replies(key_id).iter().filter(|it| it.id < first);
+        let mut seen = replies.filter_map(|it| it.after.expires_at_ms()).chain(of_typed);
+        match seen.any(|it| it == at_ms)
+            && !earlier().all(|(id, _)| self.is_known_to_have(node, id))
+        {
+            true => Ok(()),
+            false => Err(format!("{} is created with the deadline {at_ms}", show(key_id))),
+        }
+    }
+
     /// Checks the last value of a key with deadlines. Each of those is one that a client has seen
     /// before. If no command has raced another, the value is that of one server.
     pub fn check_replies(&self, key_id: KeyId, view: &View) -> Result<(), String> {

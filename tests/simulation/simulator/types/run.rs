@@ -104,7 +104,13 @@ impl Client<'_> {
         change: Change,
     ) -> Result<(), String> {
         let after = self.seen(key_id)?;
-        let expected = change.after(&before, key_id);
+        let mut expected = change.after(&before, key_id);
+        if let Some(at_ms) =
+            after.expires_at_ms.filter(|_| !before.is_there && change.ends.is_none())
+        {
+            expected.expires_at_ms = Some(at_ms);
+            self.kept_deadlines.push((key_id, at_ms));
+        }
         if after != expected {
             let key_id = show(key_id);
             return Err(format!("{key_id} shows {after:?}, not {expected:?}, after {change:?}"));
