@@ -2,14 +2,16 @@
 
 use crate::simulator::plan::Action::{Command as on, Fault as fault};
 use crate::simulator::plan::Command::{
-    Count, CountFloat, Delete, Delivery, Expire, Flush, Insert, Pop, Remove, Set, Swap, Typed,
+    Append, Count, CountFloat, Delete, Delivery, Expire, Flush, Insert, Pop, Remove, Set, Swap,
+    Typed,
 };
 use crate::simulator::plan::{Fault, MemberTtl};
 use crate::simulator::profile::Profile;
 use crate::simulator::profiles::{
-    ABSENCES, ABSENCES_AND_REMOVALS, AWAY, DELIVERY_AND_MOVES, MOVES_OF_THREE_AND_AWAY, RESTARTS,
+    ABSENCES, ABSENCES_AND_REMOVALS, AWAY, DELIVERY_AND_MOVES, MOVES_AND_AWAY,
+    MOVES_OF_THREE_AND_AWAY, RESTARTS,
 };
-use crate::simulator::runner::replay;
+use crate::simulator::runner::{replay, run};
 use headcount_crdt::Deadline;
 
 /// Two generations of key 10 get one deadline, and a late creation resets it in the second.
@@ -221,4 +223,32 @@ fn a_node_that_has_fetched_from_an_unfinished_round_of_a_removed_one_brings_no_o
         (10_917, fault(Fault::Heal)),
     ];
     replay(&Profile::ALL, 105_100_232, &steps);
+}
+
+/// Node 4 joins through node 0, which is cut off and then removed. Meanwhile the other group gets
+/// key 9, deletes it and collects the tombstone.
+#[test]
+fn a_node_that_has_joined_only_through_a_removed_one_brings_nothing_back() {
+    let steps = [
+        (3_438, on(2, Insert { key_id: 8, members: 16, ends: MemberTtl::Keep })),
+        (3_874, fault(Fault::Assign { on: 1, units: 14_263, to: 1 })),
+        (4_434, on(3, Append { key_id: 9 })),
+        (4_490, fault(Fault::Split { side: 17 })),
+        (4_498, on(1, Set { key_id: 6, text: "text", ends: Deadline::Clear })),
+        (4_557, on(3, Delete { key_id: 9 })),
+        (4_998, on(3, Count { key_id: 3, down: false })),
+        (5_331, fault(Fault::Start { node: 4 })),
+        (9_810, fault(Fault::Heal)),
+    ];
+    replay(&MOVES_AND_AWAY, 520_009_234, &steps);
+    for seed in [520_009_234, 520_309_034] {
+        assert_eq!(run(&MOVES_AND_AWAY.plan(seed)).err(), None);
+    }
+}
+
+/// Node 2 has dropped its batches behind a fence. Node 0 has not heard of its removal yet, and has
+/// compared only some keys with it when it does.
+#[test]
+fn a_removal_ends_the_round_with_a_node_that_has_no_batches() {
+    assert_eq!(run(&ABSENCES_AND_REMOVALS.plan(520_115_216)).err(), None);
 }

@@ -11,6 +11,7 @@ pub(crate) use decision::{Decision, OwnData};
 pub(crate) use provenance::Provenance;
 
 use super::caller::Now;
+use super::members::MembershipView;
 use super::peers::PeerState;
 use super::status::Standoff;
 use super::versions::VersionReports;
@@ -86,6 +87,7 @@ impl Admission {
             latest == peer.incarnation && known.is_some_and(|known| known.had_more_than(peer));
         let objection = view
             .objection_to(&peer.entry())
+            .or_else(|| has_only_met_removed(peer, view).then_some(Objection::Removed))
             .or((had_more || peer.is_outdated).then_some(Objection::Outdated));
         let judge_lacks = peer.lineage.as_ref().is_some_and(|it| self.lacks(own, peer.node, it));
         if objection.is_none() && !judge_lacks {
@@ -196,4 +198,15 @@ impl Admission {
         let (standoff, at_ms) = self.standoff.as_ref()?;
         (now.mono_ms.since(*at_ms) < STANDOFF_MS).then_some(standoff)
     }
+}
+
+/// Whether a node that is not in the `view` has joined through a removed node, and has met no
+/// member. All that it has fetched is data of removed nodes, so it counts as removed itself.
+fn has_only_met_removed(peer: &Greeting, view: &MembershipView) -> bool {
+    let met = peer.lineage.iter().flat_map(|it| &it.joined_through);
+    let mut known = met.filter(|(node, _)| view.get(*node).is_some()).peekable();
+    let is_removed = |(node, incarnation): &(NodeId, u64)| {
+        view.objection_to(&ViewEntry::member(*node, *incarnation, "")) == Some(Objection::Removed)
+    };
+    view.get(peer.node).is_none() && known.peek().is_some() && known.all(is_removed)
 }

@@ -79,7 +79,7 @@ impl Provenance {
         }
         let Confirmed { by_all, by_side } = &self.confirmed;
         let confirmed = Confirmed { by_all: shortened(by_all), by_side: shortened(by_side) };
-        Lineage { groups, origins: self.origins.clone(), confirmed }
+        Lineage { groups, origins: self.origins.clone(), confirmed, joined_through: Vec::new() }
     }
 
     /// Whether this node may have data that was deleted in the `confirmed` batches.

@@ -14,8 +14,13 @@ use headcount_base::NodeId;
 
 impl Membership {
     /// This node's greeting, for the handshake of its next connection.
-    pub(crate) fn greeting(&mut self, clients: ClientAddress) -> Greeting {
-        let lineage = self.admission.provenance.lineage(&self.view);
+    pub(crate) fn greeting(&mut self, clients: ClientAddress, peers: &PeerTable) -> Greeting {
+        let mut lineage = self.admission.provenance.lineage(&self.view);
+        if self.view.quorum().is_empty() {
+            let has_met = |node| peers.get(node).is_some_and(|peer| peer.replica().is_some());
+            let met = self.view.others().filter(|entry| has_met(&entry.node));
+            lineage.joined_through = met.map(|entry| (entry.node, entry.incarnation)).collect();
+        }
         self.identity.greeting(clients, self.view.incarnations(), lineage)
     }
 

@@ -4,7 +4,7 @@ use super::*;
 use crate::admission::OwnData;
 use crate::effects::Effect;
 use crate::facts::Fixture;
-use crate::wire::{Lineage, MemberState, Objection, PeerRefusal, Verdict};
+use crate::wire::{Lineage, MemberState, Objection, PeerRefusal, Verdict, ViewEntry};
 use rand::SeedableRng;
 
 /// Returns node 1 with the absent member 2.
@@ -43,6 +43,22 @@ fn a_removed_node_is_refused() {
         panic!("no verdict");
     };
     assert_eq!(verdict.objection, Some(Objection::Removed));
+}
+
+#[test]
+fn a_new_node_is_refused_if_it_has_met_removed_nodes_and_no_member() {
+    let (mut part, around) = with_a_member();
+    let [removed, member, stranger] = [2, 3, 4].map(|it| Fixture::identity_of(it).entry());
+    drop(part.admit(std::slice::from_ref(&member), Fixture::at(0)));
+    drop(part.remove(removed.node, MemberState::Removed));
+    let is_refused = |met: &[&ViewEntry]| {
+        let joined_through = met.iter().map(|it| (it.node, it.incarnation)).collect();
+        let lineage = Lineage { joined_through, ..Lineage::default() };
+        let new = Fixture::identity_of(5).greeting(Default::default(), vec![], lineage);
+        part.judge(&new, &around.peers, &around.logs).is_err()
+    };
+    assert!(is_refused(&[&removed]) && is_refused(&[&removed, &stranger]));
+    assert!(!is_refused(&[]) && !is_refused(&[&stranger]) && !is_refused(&[&removed, &member]));
 }
 
 #[test]

@@ -5,6 +5,7 @@ use super::allowances::Allowance;
 use super::excuses::Excuses;
 use super::keys::{KeyId, Use, use_of};
 use super::oracle::{Effect, Event, EventId, Fate, Origin};
+use super::plan::NodeIndex;
 use super::world::World;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -182,11 +183,21 @@ impl World {
         self.plan.setting.garbage_budget_bytes < u64::MAX
     }
 
-    /// Like [`World::delivers_in_order`], for one boot. A long absence empties any window.
+    /// Like [`World::delivers_in_order`], for one boot. A long absence empties any window. A
+    /// receiver sees that as a gap only if a later batch follows.
     pub fn has_delivered_in_order(&self, boot: usize) -> bool {
         let mut origins = (0..self.history.len()).map(|id| self.history.event(id).origin);
         let has_gap = |it: Origin| it.process == boot && self.survival.has_gap(it.epoch);
-        self.delivers_in_order() && !(self.has_long_absences() && origins.any(has_gap))
+        self.delivers_in_order()
+            && !self.survival.fenced.contains(&boot)
+            && !(self.has_long_absences() && origins.any(has_gap))
+    }
+
+    /// Records if the process of a node has an active fence.
+    pub fn look_for_fence(&mut self, node: NodeIndex) {
+        if self.has_long_absences() && self.status(node).garbage.is_bounded {
+            self.survival.fenced.insert(self.process(node).number);
+        }
     }
 
     /// What it means for one key that a boot has sent its drains up to one of `cuts`.

@@ -41,6 +41,8 @@ pub struct Survival {
     pub shown_additions: BTreeSet<(usize, EventId)>,
     /// The epochs of which a process has received a batch without the one before.
     gaps: BTreeSet<u32>,
+    /// The processes that have had an active fence, and so keep no batches for absent members.
+    pub fenced: BTreeSet<usize>,
     /// The time at which each event was acknowledged, and the last batch of its batch log before
     /// it.
     acknowledged: Vec<(u64, u64)>,

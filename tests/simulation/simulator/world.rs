@@ -357,6 +357,7 @@ impl World {
             if is_due {
                 self.look_for_unmet_nodes(index);
                 self.look_for_folded_additions(index);
+                self.look_for_fence(index);
             }
             self.check_stamps(index);
         }
