@@ -129,7 +129,7 @@ impl Leadership {
     pub(super) fn is_tenure_overdue(&self, peers: &[&RosterEntry], facts: Facts, now: Now) -> bool {
         let Some(tenure) = self.quorum.majority_tenure() else { return false };
         let counts = |node| !tenure.is_established() || tenure.has_vote_of(node);
-        let can_confirm = |node| counts(node) && self.has_disk(node, peers);
+        let can_confirm = |node| counts(node) && self.has_disk(node, peers, facts);
         let timeouts = if tenure.majorities.are_met_by(can_confirm) { BUSY_TIMEOUTS } else { 1 };
         let since_ms = tenure.confirmed_ms().max(self.review.script_ms);
         now.mono_ms >= since_ms + timeouts * facts.settings().failover_ms()
@@ -140,13 +140,14 @@ impl Leadership {
         self.needs_quorum()
             && facts.settings().syncs_before_sending
             && peers.iter().any(|it| it.condition() == Some(Condition::DiskFails))
-            && !self.majorities(facts).are_met_by(|node| self.has_disk(node, peers))
+            && !self.majorities(facts).are_met_by(|node| self.has_disk(node, peers, facts))
     }
 
-    fn has_disk(&self, node: NodeId, peers: &[&RosterEntry]) -> bool {
+    /// Whether a voter is alive and can write to its disk. A removed node cannot.
+    pub(super) fn has_disk(&self, node: NodeId, peers: &[&RosterEntry], facts: Facts) -> bool {
         match peers.iter().find(|it| it.node == node) {
             Some(peer) => peer.is_alive() && peer.condition() != Some(Condition::DiskFails),
-            None => !self.review.is_disk_failing,
+            None => node == facts.settings().node && !self.review.is_disk_failing,
         }
     }
 

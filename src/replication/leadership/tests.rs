@@ -147,3 +147,10 @@ fn a_primary_whose_lease_has_ended_asks_for_new_votes() {
     assert_eq!(tenure_at(4_000), first);
     assert_ne!(tenure_at(5_000), first);
 }
+
+#[test]
+fn a_voter_that_was_removed_cannot_confirm() {
+    let node = TestNode::new(1, []);
+    let has_disk = |voter| node.part.has_disk(NodeId::new(voter), &[], node.around.facts());
+    assert_eq!([1, 2].map(has_disk), [true, false]);
+}
