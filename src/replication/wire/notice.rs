@@ -13,9 +13,10 @@ use serde::{Deserialize, Serialize};
 
 /// The number of data types, which 0.5.0 expects before the protocol version.
 const DATA_TYPES: u8 = 7;
-/// The protocol version is written as so many of this byte. 0.5.0 takes each for the flag of one
-/// part of the protocol, and would avoid the parts without a flag.
-const VERSION_STEP: u8 = 1;
+/// The protocol version is written as so many bytes. 0.5.0 takes each for the flag of one part of
+/// the protocol, and avoids the parts whose flag is not 1. The byte at this position is 0: it says
+/// that a node answers the bids of a new primary, for which a primary of 0.5.0 would wait in vain.
+const ANSWERS_BIDS: u8 = 2;
 /// The byte between the protocol version and the candidacy.
 const END_OF_VERSION: u8 = 2;
 
@@ -65,7 +66,7 @@ impl PacketBody<'_> for Notice {
     fn append_to(&self, packet: Vec<u8>) -> Vec<u8> {
         let Notice { service, clients, version, candidacy, place, fetches_from_afar } = self;
         let mut packet = append(packet, &(service, clients, clients.tls_port, DATA_TYPES));
-        packet.extend(std::iter::repeat_n(VERSION_STEP, version.0.into()));
+        packet.extend((0..version.0).map(|flag| u8::from(flag != ANSWERS_BIDS)));
         let candidacy = candidacy.unwrap_or_default();
         let packet = append(packet, &(END_OF_VERSION, candidacy));
         if candidacy.without_quorum != WithoutQuorum::default() {
@@ -81,7 +82,7 @@ impl PacketBody<'_> for Notice {
     fn read_from(mut fields: Fields<'_>) -> Option<Notice> {
         let (service, clients, tls_port, _types): (_, _, _, u8) = fields.take()?;
         let clients = ClientAddress { tls_port, ..clients };
-        let steps = fields.0.iter().take_while(|byte| **byte == VERSION_STEP).count();
+        let steps = fields.0.iter().take_while(|byte| **byte < END_OF_VERSION).count();
         let version = ProtocolVersion(steps.try_into().ok()?);
         let mut rest = Fields(fields.0[steps..].strip_prefix(&[END_OF_VERSION])?);
         let candidacy: Candidacy = rest.take()?;

@@ -146,6 +146,18 @@ fn the_role_of_the_primary_passes_from_old_to_new_and_back() {
     assert_eq!(ids, Vec::from_iter(1..=90));
 }
 
+/// The timeout is never reached, so the old node must not wait for an answer of the new one.
+#[needs("release")]
+#[test]
+fn an_old_node_becomes_the_primary_of_the_view_beside_a_new_one() {
+    let timeout_ms = (10 * patience()).as_millis().to_string();
+    let flags = ["--single-server-view", "yes", "--cluster-node-timeout", &timeout_ms];
+    let mut cluster = mixed(&[OLD, OLD, NEW], &flags);
+    tell(&mut cluster.connect(0), &["SET a 1", "WAIT 2 0"]);
+    cluster.stop(0);
+    assert_eq!([1, 2].map(|node| ask::<u64>(&mut cluster.connect(node), "DBSIZE")), [1, 1]);
+}
+
 #[needs("release")]
 #[test]
 fn a_primary_without_a_quorum_is_refused_until_that_is_turned_on() {

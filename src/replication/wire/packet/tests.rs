@@ -45,23 +45,23 @@ fn notices() -> [(Notice, &'static str); 5] {
     [
         (
             Notice { candidacy, ..notice(Service::Loading, 0) },
-            "ffffffffff 00 0168 eb31 00 07 01010101010101010101010101010101 02 000000 00 00 00 00 00 00 00 01 03",
+            "ffffffffff 00 0168 eb31 00 07 01010001010101010101010101010101 02 000000 00 00 00 00 00 00 00 01 03",
         ),
         (
             Notice { place, fetches_from_afar: true, ..notice(Service::Loading, 0) },
-            "ffffffffff 00 0168 eb31 00 07 01010101010101010101010101010101 02 000000 00 00 00 00 0172 017a 01",
+            "ffffffffff 00 0168 eb31 00 07 01010001010101010101010101010101 02 000000 00 00 00 00 0172 017a 01",
         ),
         (
             notice(Service::Loading, 0),
-            "ffffffffff 00 0168 eb31 00 07 01010101010101010101010101010101 02 000000 00 00 00 00",
+            "ffffffffff 00 0168 eb31 00 07 01010001010101010101010101010101 02 000000 00 00 00 00",
         ),
         (
             notice(Service::Since(300), 6390),
-            "ffffffffff 01ac02 0168 eb31 f631 07 01010101010101010101010101010101 02 000000 00 00 00 00",
+            "ffffffffff 01ac02 0168 eb31 f631 07 01010001010101010101010101010101 02 000000 00 00 00 00",
         ),
         (
             notice(Service::Ending, 0),
-            "ffffffffff 02 0168 eb31 00 07 01010101010101010101010101010101 02 000000 00 00 00 00",
+            "ffffffffff 02 0168 eb31 00 07 01010001010101010101010101010101 02 000000 00 00 00 00",
         ),
     ]
 }
@@ -262,7 +262,7 @@ fn of_the_primary() -> [(Packet<'static>, &'static str); 9] {
     [
         (
             Packet::Notice(Notice { candidacy: candidacy(), ..notice(Service::Loading, 0) }),
-            "ffffffffff 00 0168 eb31 00 07 01010101010101010101010101010101 02 020304 0107020203040501 0106 0109 08",
+            "ffffffffff 00 0168 eb31 00 07 01010001010101010101010101010101 02 020304 0107020203040501 0106 0109 08",
         ),
         (
             Packet::Quorum(QuorumMessage::Vote(vote.into())),
