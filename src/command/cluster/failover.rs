@@ -22,6 +22,10 @@ const NO_MAJORITY: CommandError = CommandError::fixed(
      CLUSTER FAILOVER TAKEOVER",
 );
 
+const OLD_MEMBER: CommandError = CommandError::fixed(
+    "NOQUORUM a member runs 0.5.0, which needs CONFIG SET primary-quorum yes on all nodes",
+);
+
 fn failover(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let status = status(call)?;
     let has = |option: &[u8]| call.args.len() == 3 && call.args[2].eq_ignore_ascii_case(option);
@@ -29,6 +33,7 @@ fn failover(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         return Err(CommandError::SYNTAX);
     }
     match status.roster.lacks_quorum {
+        true if status.roster.refused.is_some() => Err(OLD_MEMBER),
         true if has(b"takeover") => {
             cluster(call)?.change(|engine, now| engine.leadership.take_over(now));
             tracing::warn!("The connected nodes of this group are its only voters from now on");

@@ -176,6 +176,8 @@ fn a_primary_without_a_quorum_is_refused_until_that_is_turned_on() {
     });
     let incr = || redis::cmd("INCR").arg("id").query::<u64>(&mut cluster.connect(1));
     assert_eq!(incr().expect_err("a second primary").code(), Some("NOQUORUM"));
+    let taken_over = try_ask::<String>(&mut cluster.connect(1), "CLUSTER FAILOVER TAKEOVER");
+    assert!(taken_over.expect_err("a useless takeover").to_string().contains("primary-quorum yes"));
 
     (0..2).for_each(|node| tell(&mut cluster.connect(node), &["CONFIG SET primary-quorum yes"]));
     eventually("the new node gets the next id", || incr() == Ok(2));
