@@ -47,6 +47,8 @@ pub(crate) struct Admission {
     /// The members with whom this node has shared the data that it gave up, and whom its judge does
     /// not have as members.
     pub(crate) former_peers: Vec<(NodeId, u64)>,
+    /// The nodes that have admitted this one while it was joining, each with its incarnation.
+    pub(crate) joined_through: BTreeMap<NodeId, u64>,
 }
 
 impl Admission {
@@ -63,6 +65,7 @@ impl Admission {
             judges_without_keys: BTreeSet::new(),
             refused: None,
             former_peers: Vec::new(),
+            joined_through: BTreeMap::new(),
         }
     }
 

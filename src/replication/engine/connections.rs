@@ -45,7 +45,7 @@ impl ReplicationEngine {
 
     /// This node's greeting, for the handshake of its next connection.
     pub fn greeting(&mut self) -> Greeting {
-        self.membership.greeting(self.leadership.notices.latest().clients.clone(), &self.peers)
+        self.membership.greeting(self.leadership.notices.latest().clients.clone())
     }
 
     /// Admits a connection that this node dialled, after its handshake.

@@ -43,6 +43,7 @@ impl ReplicationEngine {
             }
             ControlMessage::View(entries) => {
                 self.garbage.note_visit(node, facts!(self), now);
+                self.membership.note_admitted_by(node);
                 let effects = self.membership.admit(&entries, now);
                 self.carry_out(effects);
             }

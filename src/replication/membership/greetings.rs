@@ -14,14 +14,19 @@ use headcount_base::NodeId;
 
 impl Membership {
     /// This node's greeting, for the handshake of its next connection.
-    pub(crate) fn greeting(&mut self, clients: ClientAddress, peers: &PeerTable) -> Greeting {
+    pub(crate) fn greeting(&mut self, clients: ClientAddress) -> Greeting {
         let mut lineage = self.admission.provenance.lineage(&self.view);
         if self.view.quorum().is_empty() {
-            let has_met = |node| peers.get(node).is_some_and(|peer| peer.replica().is_some());
-            let met = self.view.others().filter(|entry| has_met(&entry.node));
-            lineage.joined_through = met.map(|entry| (entry.node, entry.incarnation)).collect();
+            lineage.joined_through = Vec::from_iter(self.admission.joined_through.clone());
         }
         self.identity.greeting(clients, self.view.incarnations(), lineage)
+    }
+
+    /// Records that a peer has sent its view, which it does once it has admitted this node.
+    pub(crate) fn note_admitted_by(&mut self, node: NodeId) {
+        if let Some(entry) = self.view.get(node).filter(|_| self.view.quorum().is_empty()) {
+            self.admission.joined_through.insert(node, entry.incarnation);
+        }
     }
 
     /// Opens this node's epoch, which records that peers may get batches of it that a crash takes

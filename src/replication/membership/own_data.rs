@@ -230,6 +230,7 @@ impl Membership {
         self.identity.renew(new, next);
         self.admission.provenance = Provenance::new(self.settings().incarnation);
         self.admission.provenance.confirmed = confirmed;
+        self.admission.joined_through.clear();
         self.view = MembershipView::new(self.identity.entry(), &self.settings().group);
         self.detector = FailureDetector::new(self.identity.settings(), rng.random());
     }

@@ -17,8 +17,8 @@ pub struct Lineage {
     /// incarnation with which some node started empty.
     pub(crate) origins: Vec<u64>,
     pub(crate) confirmed: Confirmed,
-    /// The nodes with which a joining node has had a connection, each with its incarnation. The
-    /// list is empty once all members have agreed on a view with that node.
+    /// The nodes that have admitted a joining node, each with its incarnation. The list is empty
+    /// once all members have agreed on a view with the joining node.
     pub(crate) joined_through: Vec<(NodeId, u64)>,
 }
 
