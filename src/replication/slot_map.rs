@@ -153,6 +153,11 @@ impl SlotMap {
         self.hash
     }
 
+    /// Hash of the assignments of slots, which changes with each request for a move and each step.
+    pub(crate) fn hash_of_slots(&self) -> u64 {
+        xxh3_64(&postcard::to_vec(&self.assignments).unwrap_or_default())
+    }
+
     fn rehash(&mut self) {
         let is_divided = !self.groups.is_empty() || !self.assignments.is_empty();
         let bytes = postcard::to_vec(&(&self.groups, &self.assignments)).unwrap_or_default();

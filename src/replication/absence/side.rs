@@ -15,9 +15,8 @@ use crate::versions::VersionReports;
 use crate::wire::message::SideReport;
 use crate::wire::{FenceRecord, NamesId, NamesMessage};
 use headcount_base::{MonoMs, NodeId, is_planted};
-use headcount_store::{Keyspace, OldNames, SlotSet};
+use headcount_store::{Keyspace, OldNames};
 use std::sync::Arc;
-use xxhash_rust::xxh3::xxh3_64;
 
 /// The side that this node announces.
 #[derive(Debug)]
@@ -63,8 +62,6 @@ pub(crate) enum FenceChange {
 pub(crate) struct FenceFacts<'a> {
     pub(crate) reports: VersionReports<'a>,
     pub(crate) stored: &'a StoredFences,
-    /// The key slots that this node keeps; `None` if there is only one group.
-    pub(crate) slots: Option<&'a SlotSet>,
 }
 
 impl Side {
@@ -146,14 +143,15 @@ impl Side {
 
     /// Chooses the old names for the fence with this id.
     fn begin_noting(&self, fence: u64, facts: FenceFacts<'_>) -> Noting {
-        let FenceFacts { reports, stored, slots } = facts;
+        let FenceFacts { reports, stored } = facts;
         let (own, of) =
             (stored.report(self.absent.iter().copied()), |it| reports.of(it)?.fences.0.as_deref());
         let all = self.others(reports).map(of).chain([Some(&own)]);
-        let lacked = slots.map(SlotSet::others).unwrap_or_default();
-        let lacked: Vec<u8> = lacked.iter().flat_map(u16::to_le_bytes).collect();
         let continued = continued_fence(all, &self.absent);
-        let id = NamesId { fence: continued.unwrap_or(fence), slots: xxh3_64(&lacked) };
+        // A group whose move is cancelled keeps its copies, but gets no further deletions. So each
+        // change of the slots makes all names old.
+        let slots = reports.view.slot_map().hash_of_slots();
+        let id = NamesId { fence: continued.unwrap_or(fence), slots };
         let holder = self.others(reports).find(|node| {
             reports.view.is_in_my_group(*node)
                 && of(*node).is_some_and(|it| it.stored.iter().any(|record| record.id == id))

@@ -67,8 +67,7 @@ impl Garbage {
     ) -> (bool, Effects) {
         let (mut effects, reports) = (Effects::default(), facts.reports());
         let Some(side) = &mut self.absence.side else { return (false, effects) };
-        let slots = facts.moves.division().map(|division| division.kept());
-        let known = FenceFacts { reports, stored: &self.absence.stored, slots };
+        let known = FenceFacts { reports, stored: &self.absence.stored };
         match side.build_fence(keyspace, known, 8 * facts.settings().page.budget().members, now) {
             Some(FenceChange::Begun) => {
                 side.others(reports).for_each(|node| effects.push(PeerEffect::Compare(node, now)));

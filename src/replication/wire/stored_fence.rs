@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 pub struct NamesId {
     /// The id of the fence at which the nodes first noted their names.
     pub(crate) fence: u64,
-    /// A hash of the key slots that the group kept.
+    /// A hash of the assignments of all key slots.
     pub(crate) slots: u64,
 }
 
