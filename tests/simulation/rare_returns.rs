@@ -8,7 +8,7 @@ use crate::simulator::plan::Command::{
 use crate::simulator::plan::{Fault, MemberTtl};
 use crate::simulator::profile::Profile;
 use crate::simulator::profiles::{
-    ABSENCES, ABSENCES_AND_REMOVALS, AWAY, DELIVERY_AND_MOVES, MOVES_AND_AWAY,
+    ABSENCES, ABSENCES_AND_MOVES, ABSENCES_AND_REMOVALS, AWAY, DELIVERY_AND_MOVES, MOVES_AND_AWAY,
     MOVES_OF_THREE_AND_AWAY, RESTARTS,
 };
 use crate::simulator::runner::{replay, run};
@@ -244,6 +244,30 @@ fn a_node_that_has_joined_only_through_a_removed_one_brings_nothing_back() {
     for seed in [520_009_234, 520_309_034] {
         assert_eq!(run(&MOVES_AND_AWAY.plan(seed)).err(), None);
     }
+    // Here node 4 stays out, and the removed node dials it after it has given up its data.
+    assert_eq!(run(&MOVES_OF_THREE_AND_AWAY.plan(550_210_165)).err(), None);
+}
+
+/// Node 1 is removed, so that slots move to node 3 alone. That node then loses its disk.
+#[test]
+fn a_removed_node_has_no_copy_of_slots_that_have_moved_since() {
+    assert_eq!(run(&MOVES_AND_AWAY.plan(550_609_270)).err(), None);
+}
+
+/// Nodes 2 and 3 are cut off. Node 3 has copied key 7 when the move to its group is cancelled.
+#[test]
+fn a_cancelled_move_brings_back_nothing_that_a_side_has_collected() {
+    let steps = [
+        (2_136, fault(Fault::Split { side: 3 })),
+        (2_317, on(2, Insert { key_id: 10, members: 21, ends: MemberTtl::Keep })),
+        (2_439, on(2, Delete { key_id: 10 })),
+        (3_609, fault(Fault::Assign { on: 2, units: 8_461, to: 1 })),
+        (9_198, on(3, Insert { key_id: 7, members: 62, ends: MemberTtl::Keep })),
+        (9_882, fault(Fault::Assign { on: 2, units: 8_559, to: 0 })),
+        (9_984, on(2, Remove { key_id: 7, member: 4 })),
+        (16_023, fault(Fault::Heal)),
+    ];
+    replay(&ABSENCES_AND_MOVES, 550_213_209, &steps);
 }
 
 /// Node 2 has dropped its batches behind a fence. Node 0 has not heard of its removal yet, and has

@@ -104,9 +104,7 @@ impl World {
         let group = self.group_of(node);
         let others = (0..self.nodes.len()).filter(|at| *at != node && self.group_of(*at) == group);
         let others: Vec<NodeIndex> = others.collect();
-        let is_whole = |other: &NodeIndex| {
-            self.survival.has_fetched(*other) && !self.survival.was_emptied(*other)
-        };
+        let is_whole = |other: &NodeIndex| self.has_kept_data(*other) && !self.is_removed(*other);
         let state_at = |node: NodeIndex, key_id: KeyId| {
             let process = self.nodes[node].process.as_ref()?;
             let key = state(&process.keyspace, key_id, self.now(node).wall_ms.get());
@@ -127,6 +125,19 @@ impl World {
         let vanished = Vec::from_iter(vanished);
         self.survival.vanished.extend(vanished);
         self.survival.note_emptied(node, is_last.then_some(exposed));
+    }
+
+    fn has_kept_data(&self, node: NodeIndex) -> bool {
+        self.survival.has_fetched(node) && !self.survival.was_emptied(node)
+    }
+
+    /// Whether a running node that has known this one has it as a member no longer. Slots may have
+    /// moved to its group since, without it.
+    fn is_removed(&self, node: NodeIndex) -> bool {
+        let id = NodeId::new(self.nodes[node].id);
+        let running = self.nodes.iter().filter(|it| it.index != node && it.process.is_some());
+        let mut judges = running.map(|it| it.index).filter(|it| self.has_kept_data(*it));
+        judges.any(|judge| self.status(judge).peers.iter().all(|peer| peer.node != id))
     }
 
     /// Whether a running node has a key that no other running node has, and that is not on its way.
