@@ -231,8 +231,11 @@ impl<R: ReadAt> SegmentReader<R> {
             return Ok(None);
         };
         if !salted.verifies(position, frame) {
+            // Of any bytes that look like a mark, one in 128 has a position nearby. Stale blocks in
+            // a torn tail can have such bytes, but name more records than fit before that position.
             let moved = salted.position_of(frame).filter(|position| {
-                next >= self.next && position.abs_diff(offset) <= MOVED_MAX_BYTES
+                (self.next..=self.next + position / HEAD_BYTES as u64).contains(&next)
+                    && position.abs_diff(offset) <= MOVED_MAX_BYTES
             });
             let Some(position) = moved else { return Ok(None) };
             self.inserted_bytes = offset.wrapping_sub(position).cast_signed();
