@@ -9,8 +9,12 @@ use crate::simulator::profiles::{
 use crate::simulator::runner::{FINISH, SEEDS, explore_by};
 
 fn explore(test: &str, profile: Profile) {
+    explore_seeds(test, profile, seeds(SEEDS));
+}
+
+fn explore_seeds(test: &str, profile: Profile, seeds: impl IntoIterator<Item = u64>) {
     let profile = Profile { durable_permille: 1_000, ..profile };
-    let plans = seeds(SEEDS).map(|seed| {
+    let plans = seeds.into_iter().map(|seed| {
         let mut plan = profile.plan(seed);
         plan.setting.has_redo = !plan.setting.syncs_before_sending;
         plan
@@ -51,4 +55,16 @@ fn redo_files_bring_back_nothing_after_a_removal() {
 #[test]
 fn open_batches_bring_back_nothing_that_was_collected() {
     explore("open batches and absences", ABSENCES);
+}
+
+/// A crash leaves a block of an older segment in the last one, with bytes that look like a mark.
+#[test]
+fn a_stale_block_in_a_torn_tail_is_no_damage() {
+    explore_seeds("kills and retries", Profile { mix: DELIVERY.mix, ..RESTARTS }, [550_323_017]);
+}
+
+/// Two nodes are killed just after they have collected a deletion. The third starts on an old disk.
+#[test]
+fn a_kill_after_a_collection_lets_no_old_copy_merge() {
+    explore_seeds("kills", RESTARTS, [550_521_224]);
 }

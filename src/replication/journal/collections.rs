@@ -70,6 +70,13 @@ pub(super) fn record_of(step: &CollectorStep, at_ms: UnixMs) -> Option<JournalRe
     })
 }
 
+/// Shortens the payload of a [`DROPPED`] record to its generations.
+pub(super) fn leave_out_tombstones(payload: &mut Vec<u8>) {
+    if let Ok((_, tombstones)) = postcard::take_from_bytes::<ExpiredGenerations>(payload) {
+        payload.truncate(payload.len() - tombstones.len());
+    }
+}
+
 /// Reads what follows the generations of a [`DROPPED`] record.
 pub(super) fn read_tombstones(bytes: &[u8]) -> Result<Vec<(u16, Name, Dropped)>, Malformed> {
     let mut keys = Vec::new();

@@ -4,6 +4,8 @@
 //! a beginning of what the log would have got, and recovery needs only one further rule: that for
 //! a batch which was never closed.
 
+use super::collections::leave_out_tombstones;
+use super::kinds::DROPPED;
 use super::replay::JournalReplay;
 use super::{Journal, JournalRecord, OPEN_BATCH, RecordGroup};
 use crate::caller::InputFault;
@@ -59,7 +61,12 @@ impl JournalReplay {
         now_ms: UnixMs,
     ) -> Result<Vec<JournalRecord>, InputFault> {
         let mut applied = Vec::new();
-        for (kind, payload) in records {
+        for (kind, mut payload) in records {
+            // Only the record that ends a group says what was collected (R8), and the process may
+            // have ended before it. So the tombstones stay, and are collected again.
+            if kind.number() == DROPPED {
+                leave_out_tombstones(&mut payload);
+            }
             self.apply(keyspace, kind.number(), &payload, now_ms)?;
             applied.push(JournalRecord { kind: kind.number(), payload });
         }
