@@ -33,7 +33,8 @@ fn old_copies_bring_back_nothing() {
 /// close before it is cut off.
 #[test]
 fn a_node_that_was_removed_during_a_catch_up_joins_empty() {
-    for seed in seeds(12) {
+    // The added seed needs the allowance `LostTrim`, as about one schedule in 200,000 does.
+    for seed in seeds(12).chain([550_005_002]) {
         let random = [&AWAY, &TYPES_AWAY, &DELIVERY_AND_AWAY][seed as usize % 3].plan(seed);
         let mut steps = [&gap()[..], &removal()].concat();
         for Step { at_ms, action } in random.steps {
