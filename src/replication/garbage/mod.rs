@@ -115,8 +115,8 @@ impl Garbage {
             && facts.view.is_quorum()
             && facts.peers.iter().all(is_settled)
             // The store may have noted keys that no GC cycle lists yet. One example is an expired
-            // key whose deadline had not passed on every member's clock when it was to be
-            // collected.
+            // key that could not be collected, because one member's clock had not reached its
+            // deadline yet.
             && !keyspace.collector().has_noted_tombstones();
     }
 

@@ -190,7 +190,7 @@ impl Leadership {
     }
 
     /// Returns a member of release 0.5.0 that this node refuses (see `refuses`), if there is one.
-    /// That member does not hear of this node, and so chooses a primary of its own.
+    /// That member gets no notice from this node, and so may choose a second primary.
     pub(super) fn refused(&self, facts: Facts) -> Option<NodeId> {
         facts.peers.iter().find(|(_, peer)| self.refuses(peer)).map(|(node, _)| *node)
     }
