@@ -363,6 +363,7 @@ groups:
                 or headcount:problem{kind=~"tokens-full|tokens-nearly-full"}
                 or headcount:problem{kind=~"group-in-one-region|link-tunnelled|majority-in-one-region|region-missing"}
                 or headcount:problem{kind=~"peer-refused|prefix-doubtful|settings-differ|users-differ|voters-differ|voters-missing"}
+                or headcount:problem{kind=~"group-of-two|view-mismatch"}
             )
           )
         for: 2m

@@ -172,6 +172,24 @@ pub enum Bug {
     ReleaseOmitsFetched,
     /// An element whose reply was missed returns although a later primary has handed it out (Q7).
     ReturnedTwice,
+    /// The primary runs a command without the counts that other nodes have answered (D1).
+    CountsNotAwaited,
+    /// A follower confirms a probe without sending its counts first (D1).
+    ConfirmedBeforeDrain,
+    /// A reply waits only for a majority, although another node reads its own data (D2).
+    ShownByMajorityOnly,
+    /// A follower reads its own data without a lease (D3).
+    ReadWithoutLease,
+    /// A follower that has stopped confirming is never left out (D3).
+    SlowNodeAwaited,
+    /// A new tenure does not wait for the leases of the earlier one (D3).
+    EarlierLeasesIgnored,
+    /// A read or count overtakes an earlier command of its connection (D5).
+    PipelineOvertaken,
+    /// An update waits for a primary however long that takes (D6).
+    UpdatesNeedPrimary,
+    /// Without a primary, a SET writes a new string over a live one (D7).
+    MinoritySetIsNew,
     /// A call of SYNCED shares a question that was sent before it arrived (S1).
     SyncedByEarlierQuestion,
     /// SYNCED runs its command as soon as all peers have answered (S2).

@@ -13,6 +13,7 @@ use super::{After, Args, Call, CommandError, ResolvedRequest};
 use headcount_acl::DenialContext;
 use headcount_base::double::parse_f64;
 use headcount_base::key_slot;
+use headcount_config::KeyLevel;
 use headcount_node::clients::flag;
 use headcount_node::{ClientHandle, Node, clock};
 use headcount_replication::Sender;
@@ -40,7 +41,7 @@ pub(crate) fn timeout_ms(text: &[u8], now_ms: u64) -> Result<u64, CommandError> 
     timeout_ms.checked_add_unsigned(now_ms).map(|_| timeout_ms.unsigned_abs()).ok_or(TOO_LATE)
 }
 
-/// Runs a blocking pop, and waits if that has found nothing. Under `primary-quorum`, `pop` gets the
+/// Runs a blocking pop, and waits if that has found nothing. On a primary, `pop` gets the
 /// ticket by which its elements return if the client misses the reply.
 pub(crate) fn pop_or_wait<'a, 'k>(
     call: &mut Call<'a, 'k>,
@@ -50,7 +51,8 @@ pub(crate) fn pop_or_wait<'a, 'k>(
     pop: impl FnOnce(&mut Call<'a, 'k>, Option<u64>) -> Result<bool, CommandError>,
 ) -> Result<(), CommandError> {
     let session = &*call.session;
-    let has_ticket = session.drains.as_primary.get().is_some() && !session.execution.in_exec;
+    let is_in_doubt = session.drains.as_primary.get().or(session.forwarding.pop_ticket).is_some();
+    let has_ticket = is_in_doubt && !session.execution.in_exec;
     let ticket = has_ticket.then(|| session.forwarding.pop_ticket.unwrap_or_else(rand::random));
     match pop(call, ticket)? {
         true => call.session.forwarding.note_pop(&call.node.keyspace, ticket),
@@ -221,15 +223,15 @@ fn obstacle(node: &Node, keys: &Keys<'_>, key: KeyRef<'_>, waiter: &Waiter) -> O
 /// Whether the node no longer answers for all keys of a client that waits.
 pub fn has_moved(node: &Node, client: &ClientHandle, requester: &Requester) -> bool {
     let Some(cluster) = &node.cluster else { return false };
-    let (table, config) = (&cluster.slot_table, node.config());
-    let lacks_role = !config.one_address.primary_prefixes.is_empty() && !cluster.is_primary();
+    let (table, lacks_role) = (&cluster.slot_table, !cluster.is_primary());
     if !table.is_partial() && !lacks_role {
         return false;
     }
     let sender = if client.has(flag::FORWARDED) { Sender::Peer } else { Sender::Client };
     let args = Args::of(&requester.request);
-    let is_elsewhere =
-        |key| !table.answers(key_slot(key), sender) || lacks_role && config.is_on_primary(key);
+    let is_elsewhere = |key| {
+        !table.answers(key_slot(key), sender) || lacks_role && node.level_of(key) != KeyLevel::Local
+    };
     resolve(args, None).is_ok_and(|it| ResolvedRequest::new(it, args).keys().any(is_elsewhere))
 }
 

@@ -55,7 +55,7 @@ pub use request::script_request::{ScriptDone, ScriptRequest};
 pub use request::users;
 pub use sentinel::announce_primary;
 pub use server::SHUTDOWN_REFUSED;
-pub use session::{Drains, ReplyMode, Session};
+pub use session::{Counts, Drains, ReplyMode, Session};
 pub use shared::member_deadline::LATEST_MS as LATEST_MEMBER_DEADLINE_MS;
 pub use shared::script_refusals::busy;
 pub(crate) use shared::script_refusals::busy_with;

@@ -9,6 +9,7 @@ use super::request::synced::SyncedOutcome;
 use headcount_base::key_slot;
 use headcount_node::clients::flag;
 use headcount_node::{Access, Account, ClientHandle, Remember};
+use headcount_replication::forwarding::Class;
 use headcount_replication::{Owner, Sender, SlotTable};
 use headcount_resp::Protocol;
 use headcount_store::Author;
@@ -94,14 +95,32 @@ pub struct Drains {
     /// sets it, because a payload may outlive what this node would remember after a crash.
     pub dumped: u64,
     /// A ticket from before the first command that the session has executed as the primary and not
-    /// answered yet, under `primary-quorum`.
+    /// answered yet, if replies wait for a probe.
     pub as_primary: Cell<Option<u64>>,
+    /// The highest class of those commands.
+    pub class: Cell<Class>,
+    pub counts: Cell<Counts>,
+}
+
+/// Whether the primary has all that the other nodes had counted when a session's requests arrived
+/// (D1).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Counts {
+    #[default]
+    Missing,
+    /// The next request needs the counts, so the connection has to wait for a probe.
+    Wanted,
+    Fetched,
 }
 
 impl Drains {
-    /// Records a ticket for `as_primary`, unless there is an earlier one.
-    pub fn note_as_primary(&self, ticket: Option<u64>) {
-        self.as_primary.set(self.as_primary.get().or(ticket));
+    /// Records a command of a class that has run as the primary, if it has a ticket.
+    pub fn note_as_primary(&self, class: Class, ticket: Option<u64>) {
+        if ticket.is_some() {
+            let earlier = self.as_primary.get();
+            self.class.set(earlier.map_or(class, |_| class.max(self.class.get())));
+            self.as_primary.set(earlier.or(ticket));
+        }
     }
 }
 
@@ -147,7 +166,11 @@ impl Session {
             modes: ClientModes { no_touch, remember, caching, ..ClientModes::default() },
             execution: Execution::default(),
             transaction: Transaction::default(),
-            drains: Drains { wrote: self.drains.wrote, ..Drains::default() },
+            drains: Drains {
+                wrote: self.drains.wrote,
+                counts: self.drains.counts.clone(),
+                ..Drains::default()
+            },
             forwarding: Forwarding { is_forwarded, ..Forwarding::default() },
             synced: None,
             backup: self.backup.clone(),
@@ -184,6 +207,11 @@ impl Session {
     /// Whether the running command can be given up, to be executed again ([`After::Repeat`]).
     pub(super) fn can_repeat(&self) -> bool {
         self.execution.hands_over && !self.execution.in_exec && !self.execution.in_script
+    }
+
+    /// Whether the next request may be answered with MOVED.
+    pub(super) fn may_be_redirected(&self) -> bool {
+        !self.forwarding.is_forwarded && !self.forwarding.is_resumed
     }
 
     /// Whether a client or a peer has sent the requests, which decides the slots that they may use.

@@ -11,7 +11,8 @@ impl Config {
     /// The directives that select keys by prefixes and are set, each with its prefixes.
     pub fn prefixes(&self) -> impl Iterator<Item = (&'static str, Vec<String>)> {
         let all = [
-            ("primary-prefix", self.one_address.primary_prefixes.words()),
+            ("local-prefix", self.one_address.levels.local.words()),
+            ("primary-prefix", self.one_address.levels.primary.words()),
             ("linearizable-prefix", linearizable::shown(self)),
             ("events-prefix", self.recording.events.words()),
             ("history-prefix", self.recording.history.words()),

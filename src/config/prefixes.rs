@@ -67,6 +67,11 @@ impl Prefixes {
         self.sorted.iter().map(Vec::as_slice).rfind(|prefix| key.starts_with(prefix))
     }
 
+    /// Returns these prefixes and `*`.
+    pub(super) fn with_all(&self) -> Prefixes {
+        Prefixes::new([&self.sorted[..], &[Vec::new()]].concat())
+    }
+
     pub(super) fn words(&self) -> Vec<String> {
         let word = |prefix: &Vec<u8>| match prefix.as_slice() {
             [] => ALL.to_owned(),

@@ -5,7 +5,8 @@ use super::kind::CustomSyntax;
 use super::prefixes::prefixes;
 use super::settings::Config;
 
-pub(super) const PRIMARY_PREFIX: CustomSyntax = prefixes!(one_address.primary_prefixes);
+pub(super) const PRIMARY_PREFIX: CustomSyntax = prefixes!(one_address.levels.primary);
+pub(super) const LOCAL_PREFIX: CustomSyntax = prefixes!(one_address.levels.local);
 
 /// Which node is the primary, and what it needs of the others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,7 +22,7 @@ pub struct PrimaryRules {
 impl Default for PrimaryRules {
     fn default() -> PrimaryRules {
         PrimaryRules {
-            quorum: false,
+            quorum: true,
             priority: 100,
             min_replicas_to_write: 0,
             min_replicas_max_lag_s: 10,
@@ -42,32 +43,25 @@ impl Config {
     /// # Errors
     /// Returns that directive.
     pub(crate) fn check_primary(&self) -> Result<(), RefusedLine> {
-        let lacks_keys = self.one_address.primary_prefixes.is_empty();
-        let (directive, needs) = match self.one_address.rules.min_replicas_to_write {
-            1.. if lacks_keys || self.cluster_port == 0 => {
-                ("min-replicas-to-write", "a cluster-port and a primary-prefix")
-            }
-            _ if lacks_keys && self.one_address.rules.quorum => {
-                ("primary-quorum", "a primary-prefix")
-            }
-            _ => return Ok(()),
-        };
-        let reason = format!(
-            "every node takes writes at all times, except for the keys of a primary: {directive} \
-             needs {needs}"
-        );
-        Err(RefusedLine { directive, reason })
+        let lacks_keys = self.one_address.levels.primary.is_empty() || self.cluster_port == 0;
+        if self.one_address.rules.min_replicas_to_write == 0 || !lacks_keys {
+            return Ok(());
+        }
+        let reason = "every node counts at all times, except for the keys of primary-prefix: \
+                      min-replicas-to-write needs a cluster-port and a primary-prefix";
+        Err(RefusedLine { directive: "min-replicas-to-write", reason: reason.to_owned() })
     }
 
     /// Whether any commands run on the primary of a group, if the node is in a cluster.
     #[inline]
     pub fn needs_primary(&self) -> bool {
-        self.one_address.single_server_view || !self.one_address.primary_prefixes.is_empty()
+        self.has_single_server_view() || self.one_address.levels.need_primary()
     }
 
-    /// Whether a key begins with a `primary-prefix`.
+    /// Whether `single-server-view` is in effect. With `cluster-enabled yes` it is not, because the
+    /// node then serves cluster clients, which add up the replies of the nodes themselves.
     #[inline]
-    pub fn is_on_primary(&self, key: &[u8]) -> bool {
-        self.one_address.primary_prefixes.matches(key)
+    pub fn has_single_server_view(&self) -> bool {
+        self.one_address.single_server_view && !self.cluster_member.redirects
     }
 }

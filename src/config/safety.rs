@@ -52,7 +52,7 @@ const IN_A_CLUSTER: &[Rule] = &[
         "replica-serve-stale-data",
         |config| config.has_changed("replica-serve-stale-data"),
         "has to be yes: a node that is cut off answers from its own data. Name keys that must not \
-         be stale in primary-prefix, and set primary-quorum yes",
+         be stale in primary-prefix",
     ),
     ("shutdown-on-sigint", |config| config.shutdown_on.sigint.safe, NOT_SAFE),
     ("shutdown-on-sigterm", |config| config.shutdown_on.sigterm.safe, NOT_SAFE),

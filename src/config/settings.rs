@@ -1,7 +1,7 @@
 //! The parsed configuration. See `table` for the documentation of the directives, which have the
 //! same names.
 
-use super::prefixes::Prefixes;
+use super::key_levels::KeyLevels;
 use super::primary::PrimaryRules;
 use super::recording::RecordingRules;
 use core::net::IpAddr;
@@ -127,14 +127,27 @@ pub struct Inert {
 }
 
 /// Settings for clients that take a cluster for one server.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OneAddress {
-    pub primary_prefixes: Prefixes,
+    pub levels: KeyLevels,
     pub rules: PrimaryRules,
+    /// The directive's value. [`Config::has_single_server_view`] says whether it is in effect.
     pub single_server_view: bool,
     pub report_replica_role: bool,
     /// `sentinel-master-name`, in sorted order.
     pub sentinel_master_names: Vec<String>,
+}
+
+impl Default for OneAddress {
+    fn default() -> OneAddress {
+        OneAddress {
+            levels: KeyLevels::default(),
+            rules: PrimaryRules::default(),
+            single_server_view: true,
+            report_replica_role: false,
+            sentinel_master_names: Vec::new(),
+        }
+    }
 }
 
 /// Limits of a request.

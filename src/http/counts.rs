@@ -14,6 +14,7 @@ use super::routes::App;
 use headcount_base::key_slot;
 use headcount_base::number::parse_i64;
 use headcount_client::Reply;
+use headcount_config::KeyLevel;
 use headcount_node::Node;
 use headcount_replication::Sender;
 use std::collections::{BTreeMap, BTreeSet};
@@ -47,7 +48,7 @@ impl Source {
             Some(table) if table.is_partial() && !table.answers(slot, Sender::Client) => {
                 Source::Group(table.slot_map().assignment(slot).owner().to_owned())
             }
-            Some(_) if node.config().is_on_primary(key) => Source::Primary,
+            Some(_) if node.level_of(key) == KeyLevel::Primary => Source::Primary,
             _ => Source::Here,
         }
     }

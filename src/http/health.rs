@@ -19,6 +19,8 @@ enum Purpose {
     Reads,
     #[default]
     Writes,
+    /// Writes, and the commands that need a majority.
+    Decisions,
 }
 
 #[derive(Deserialize)]
@@ -74,8 +76,12 @@ pub(crate) async fn ready(
     {
         return unready(json!({ "status": "lagging", "data_age_ms": data_age_ms }));
     }
+    let is_cut_off = node.cluster.as_ref().is_some_and(|cluster| cluster.primary.is_cut_off());
+    if node.refuses_all_keys() || is_cut_off && matches!(need.purpose, Purpose::Decisions) {
+        return unready(json!({ "status": "no majority" }));
+    }
     match (need.purpose, write_refusal(node)) {
-        (Purpose::Writes, Some(reason)) => {
+        (Purpose::Writes | Purpose::Decisions, Some(reason)) => {
             unready(json!({ "status": "refusing writes", "reason": reason }))
         }
         _ => Ok(ok(&json!({ "status": "ready" }))),

@@ -32,7 +32,7 @@ pub(crate) use clients::log_limit::LogLimits;
 pub(crate) use clients::monitors::Monitors;
 pub(crate) use clients::pause::Pause;
 pub use clients::pause::PauseMode;
-pub(crate) use clients::pops::ForwardedPops;
+pub(crate) use clients::pops::PopVerdicts;
 pub(crate) use clients::tokens::TokenCount;
 pub use clients::tokens::{TokenLimit, TokenStatistics};
 pub use clients::{ClientHandle, Clients, NewClient, Unblock};
@@ -129,7 +129,7 @@ pub struct Node {
     /// Held by the thread that serves blocked clients, so that keys are served in the order in
     /// which they have changed. It is taken after the script lock, and before any key.
     pub serving_blocked: parking_lot::Mutex<()>,
-    pub pops: ForwardedPops,
+    pub pops: PopVerdicts,
     /// CLIENT PAUSE.
     pub pause: Pause,
     /// Cached scripts, function libraries, and the running script.
@@ -217,7 +217,7 @@ impl Node {
             tracking,
             single_server,
             serving_blocked: parking_lot::Mutex::default(),
-            pops: ForwardedPops::default(),
+            pops: PopVerdicts::default(),
             pause: Pause::default(),
             scripts,
             sentinel: SentinelState::default(),

@@ -103,6 +103,8 @@ impl Ticker {
             shared.node.tick_single_server();
         }
         shared.follow_up();
+        // The client that has published them may be gone.
+        shared.node.release_messages();
         if self.was_new && !shared.engine(|engine, _| engine.catching_up.is_new()) {
             self.was_new = false;
             joining::end(&self.applied);

@@ -14,6 +14,8 @@ pub(crate) enum Effect {
     Logs(LogEffect),
     /// Makes a tick due at once, unless the last one has just run.
     WakeSoon,
+    /// Acknowledges the batches of this peer at once.
+    Acknowledge(NodeId, Now),
     /// A merge has changed another node's entry in the membership view. `before` is `None` if the
     /// view had no entry for that node.
     EntryMerged {

@@ -5,7 +5,7 @@ use super::groups::{Moves, Sender, SlotTable};
 use super::wire::batch::{EncodedStates, ReceivedState};
 use headcount_base::hash::hash_name;
 use headcount_base::{Name, Stamp, key_slot};
-use headcount_config::Prefixes;
+use headcount_config::{KeyLevel, KeyLevels};
 use headcount_store::{KeyRef, Keyspace, Lookahead, Readers, TOKENS};
 use smallvec::SmallVec;
 
@@ -31,9 +31,11 @@ pub(crate) struct MergedFrame {
     pub(crate) revived: Vec<(u16, Name)>,
     /// Whether garbage that other nodes may have dropped has hidden live data here.
     pub(crate) has_ended: bool,
-    /// Whether a key of `primary-quorum` has changed in a slot that this node serves.
-    pub(crate) has_changed_quorum_key: bool,
-    /// Whether such a key has changed in another slot, so that no reply shows the change yet.
+    /// Whether a key that is not local has changed in a slot that this node serves as the primary.
+    pub(crate) has_changed_served_key: bool,
+    /// Whether one of those keys has a `primary-prefix`.
+    pub(crate) has_changed_primary_key: bool,
+    /// Whether a key that is not local has changed in another slot, so that no reply shows the change yet.
     pub(crate) has_copied_quorum_key: bool,
     /// The number of states that were merged.
     pub(crate) states: u64,
@@ -43,8 +45,8 @@ pub(crate) struct MergedFrame {
 pub(crate) struct MergeTarget<'a> {
     pub(crate) keyspace: &'a Keyspace,
     pub(crate) moves: &'a mut Moves,
-    /// The keys of `primary-quorum`, if that is set.
-    pub(crate) quorum_prefixes: Option<&'a Prefixes>,
+    /// The levels of the keys, if this node is a primary whose followers confirm its replies.
+    pub(crate) levels: Option<&'a KeyLevels>,
     pub(crate) now: Now,
 }
 
@@ -137,7 +139,7 @@ impl Merger {
         states: &[ReceivedState<'_>],
         merged: &mut MergedFrame,
     ) {
-        let MergeTarget { keyspace, quorum_prefixes, now, .. } = *target;
+        let MergeTarget { keyspace, levels, now, .. } = *target;
         let slots = target.moves.table();
         let hashes: SmallVec<u64, 4> = states.iter().map(|it| hash_name(&it.name)).collect();
         let mut lookahead = Lookahead::new(keyspace, states[0].db, &hashes);
@@ -148,9 +150,13 @@ impl Merger {
             let (key, readers) = (KeyRef { db: *db, name, hash }, readers_of(name, slots));
             let outcome = keyspace.merge_state(key, state, readers, now.wall_ms.get());
             self.type_conflicts += u64::from(outcome.conflict);
-            if outcome.has_changed && quorum_prefixes.is_some_and(|it| it.matches(name)) {
-                merged.has_changed_quorum_key |= readers == Readers::Possible;
-                merged.has_copied_quorum_key |= readers == Readers::None;
+            match levels.filter(|_| outcome.has_changed).map(|it| it.of(name)) {
+                None | Some(KeyLevel::Local) => {}
+                Some(_) if readers == Readers::None => merged.has_copied_quorum_key = true,
+                Some(level) => {
+                    merged.has_changed_served_key = true;
+                    merged.has_changed_primary_key |= level == KeyLevel::Primary;
+                }
             }
             merged.has_ended |= outcome.has_ended;
             merged.has_gap |= !outcome.whole;

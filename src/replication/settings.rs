@@ -1,7 +1,7 @@
 //! The settings of the replication engine.
 
 use headcount_base::{NodeId, is_planted};
-use headcount_config::{Config, Prefixes};
+use headcount_config::{Config, KeyLevels};
 use headcount_crdt::ScanBudget;
 
 /// Bounds of the interval of heartbeats. A peer closes a connection after 1.5 s of silence at the
@@ -39,7 +39,7 @@ pub struct PrimarySettings {
     /// Whether any commands have to run on the primary.
     pub(crate) is_wanted: bool,
     pub(crate) needs_quorum: bool,
-    pub(crate) prefixes: Prefixes,
+    pub(crate) levels: KeyLevels,
     pub(crate) priority: u32,
     /// The lag up to which a follower counts for `min-replicas-to-write`.
     pub(crate) lag_max_ms: u64,
@@ -50,7 +50,7 @@ impl PrimarySettings {
         PrimarySettings {
             is_wanted: config.needs_primary(),
             needs_quorum: config.one_address.rules.quorum,
-            prefixes: config.one_address.primary_prefixes.clone(),
+            levels: config.one_address.levels.clone(),
             priority: config.one_address.rules.priority,
             // Redis compares whole seconds.
             lag_max_ms: u64::from(config.one_address.rules.min_replicas_max_lag_s) * 1_000 + 999,

@@ -25,7 +25,7 @@ use super::requests::Requests;
 use super::transport::Transport;
 use super::workers::WorkerState;
 use exchange::Handle;
-use headcount_command::{After, Batch, Session};
+use headcount_command::{After, Batch, Counts, Session};
 use headcount_config::Config;
 use headcount_node::clock::unix_ms;
 use headcount_node::{ClientHandle, Receipts};
@@ -100,6 +100,9 @@ struct Connection<'c> {
     handles: Vec<Handle>,
     /// The drain with the client's last write on this node, as it was at the last WAIT.
     awaited_drain: u64,
+    /// The drain with the client's last write on this node, as it was when its origin was last
+    /// waited for.
+    origin_drain: u64,
     /// Length of the read that has brought the present batch; 0 if its input is older.
     fresh_bytes: usize,
 }
@@ -121,6 +124,7 @@ pub(crate) async fn serve(shared: Rc<WorkerState>, stream: Transport, client: Ar
         send_error: None,
         handles: Vec::new(),
         awaited_drain: 0,
+        origin_drain: 0,
         fresh_bytes: 0,
     };
     let Err(end) = connection.run().await;
@@ -177,14 +181,12 @@ impl Connection<'_> {
                 if self.session.forwarding.has_changed_libraries {
                     Box::pin(self.spread_libraries()).await?;
                 }
-                if self.session.forwarding.is_mixed {
-                    Box::pin(self.await_origin()).await?;
-                }
                 if matches!(self.session.after, After::SleepMs(_)) {
                     self.sleep().await?;
                 }
-                let needs_disk =
-                    self.shared.node.disk().is_some() && !self.was_busy(overrun.take());
+                let needs_disk = (self.shared.node.disk().is_some()
+                    || self.session.forwarding.is_mixed)
+                    && !self.was_busy(overrun.take());
                 let is_primary = self.session.drains.as_primary.get().is_some();
                 if is_primary {
                     Box::pin(self.defer_or_confirm(&mut stop)).await?;
@@ -198,6 +200,7 @@ impl Connection<'_> {
                 self.send().await?;
                 match stop {
                     Stop::Starved => break,
+                    Stop::Full if self.wants_counts() => Box::pin(self.await_counts()).await?,
                     Stop::Full => tokio::task::yield_now().await,
                     Stop::Paused { writes } => self.await_unpause(writes).await?,
                     Stop::After => self.finish_command().await?,
@@ -269,6 +272,7 @@ impl Connection<'_> {
         add(&self.session.client.activity.read_bytes, count);
         self.shared.thread_stats.read(count);
         self.take_context();
+        self.session.drains.counts.set(Counts::Missing);
         self.fresh_bytes = if self.input.is_empty() { count } else { 0 };
         let shared = self.shared;
         let IoBuffers { input, requests, replies } = &mut *shared.io_buffers.borrow_mut();
@@ -353,6 +357,10 @@ impl Connection<'_> {
         }
         batch.finish();
         shared.node.tracking.broadcast();
+        if shared.node.single_server.expects_receipts() && replies.plan.has_only_counts() {
+            // A count waits for no other node, not even for the subscribers of its events.
+            Receipts::take();
+        }
         if self.session.client.inbox_bytes() != 0 {
             collect(&self.session.client, &mut replies.bytes);
         }
@@ -392,13 +400,7 @@ impl Connection<'_> {
                 if batch.must_wait(planned, session, args) {
                     return None;
                 }
-                let start = bytes.len();
                 batch.execute(planned, session, args, bytes);
-                if let Some(channel) = self.stream.channel()
-                    && session.drains.as_primary.get().is_none()
-                {
-                    channel.keep_pop(session.db, args, bytes.get(start..).unwrap_or_default());
-                }
                 if matches!(session.after, After::Repeat) {
                     session.after = After::Nothing;
                     return Some(Stop::Full);

@@ -446,14 +446,14 @@ proptest! {
     fn config_set_accepts_the_values_that_config_get_returns(mut config in any_config()) {
         // No node runs with these directives unless it has keys on a primary.
         let rules = config.one_address.rules;
-        let needed: &[u8] = match rules.quorum || rules.min_replicas_to_write > 0 {
+        let needed: &[u8] = match rules.min_replicas_to_write > 0 {
             true => b"primary-prefix q:\ncluster-port 7000",
             false => b"",
         };
         let mut settable = parse(needed);
         config.cluster_port = config.cluster_port.max(settable.cluster_port);
-        if config.one_address.primary_prefixes.is_empty() {
-            config.one_address.primary_prefixes = settable.one_address.primary_prefixes.clone();
+        if config.one_address.levels.primary.is_empty() {
+            config.one_address.levels.primary = settable.one_address.levels.primary.clone();
         }
         // Nor does one run with a directive that would give no safety.
         while let Err(SetError::Failed { name, .. }) = config.set::<&str>(&[], false) {

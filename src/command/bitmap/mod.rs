@@ -9,6 +9,7 @@ mod operation;
 
 use super::table::common::{GROW, READS, READS_AND_UPDATES};
 use super::table::{Command, CommandGroup, Flags, KeyPositions, KeySpec, Route};
+use crate::table::class::{Class, ClassRule, read_unless_any};
 
 const FIELDS: &[KeySpec] = &[KeySpec::first(&["RW", "access", "update", "variable_flags"])];
 const COMBINED: &[KeySpec] = &[
@@ -39,6 +40,7 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "bitfield",
+        class: ClassRule::DECISION.unless(|it, _| read_unless_any(it.from(2), &["set", "incrby"])),
         arity: -2,
         flags: GROW,
         keys: FIELDS,
@@ -101,6 +103,8 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "setbit",
+        class: ClassRule::HEARTBEAT
+            .unless(|it, _| (it.get(3) != Some(b"1")).then_some(Class::Update)),
         arity: 4,
         flags: GROW,
         keys: READS_AND_UPDATES,

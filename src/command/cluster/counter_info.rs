@@ -2,6 +2,7 @@
 //! limit, it returns the reservations of each node and each holder.
 
 use super::BASE;
+use crate::table::class::ClassRule;
 use crate::table::{Command, Flags, KeySpec, Route};
 use crate::{Call, CommandError};
 use headcount_base::decimal::Decimal;
@@ -12,6 +13,7 @@ use headcount_store::{AccessError, KeyRef, Kind, LimitReport};
 
 pub(crate) const COUNTER_INFO: Command = Command {
     name: "counter.info",
+    class: ClassRule::COUNT,
     arity: -2,
     flags: Flags::READONLY,
     keys: &[KeySpec::first(&["RO", "access"])],

@@ -29,6 +29,7 @@ pub(crate) const SHARDS: Command = Command {
 
 /// Replies with the ranges of slots, each with the primary and the replicas that are online.
 fn slots(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
+    call.node.single_server.note_slots_asked();
     let (status, uses_tls) = (status(call)?, gets_tls_ports(call));
     let shards = shards(&status, uses_tls);
     let ranges = shards.iter().flat_map(|shard| shard.slots.iter().map(move |it| (*it, shard)));
@@ -59,6 +60,7 @@ fn slots(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 }
 
 fn reply_shards(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
+    call.node.single_server.note_slots_asked();
     let status = status(call)?;
     let shards = shards(&status, gets_tls_ports(call));
     call.reply.array(shards.len());

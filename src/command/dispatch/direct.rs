@@ -6,11 +6,13 @@
 //! ([`crate::shared::direct`]). A request that these cannot answer goes through
 //! [`Batch::execute`], and so do the others of its group, since they are probably alike.
 
-use super::target::PrimaryUse;
+use super::routing_primary::in_pipeline;
 use super::*;
 use crate::dispatch::stopwatch::is_precise;
+use crate::request::placement::Placement;
 use crate::shared::direct::{DirectCall, DirectEffect, RunDirectly};
 use headcount_base::key_slot;
+use headcount_replication::Owner;
 use headcount_replication::forwarding::Target;
 use headcount_store::{DIRECT_MAX_KEYS, DirectAccess, DirectKey};
 use smallvec::SmallVec;
@@ -105,12 +107,15 @@ impl Batch<'_, '_> {
         // A request that runs again would report its missing keys again.
         let is_quiet = !node.keyspace.observed.reports_events();
         let is_short = (1..=DIRECT_MAX_KEYS).contains(&names.len());
-        let has_all_keys =
-            self.slot_table(session).is_none() && self.primary_config(session).is_none();
+        let placement = || self.placement(&ResolvedRequest::new(entry, args), session);
+        let has_all_keys = || {
+            node.cluster.is_none()
+                || self.slot_table(session).is_none() && self.needs_no_primary(placement())
+        };
         if !(is_short
             && is_alone
             && is_quiet
-            && has_all_keys
+            && has_all_keys()
             && self.is_usual(session)
             && self.permits(&request, session))
         {
@@ -168,9 +173,11 @@ impl Batch<'_, '_> {
     /// handles.
     fn is_usual(&mut self, session: &Session) -> bool {
         let node = self.node;
-        let config = self.config.get(&node.config);
+        self.config.get(&node.config);
+        let Some(config) = self.config.last() else { return false };
         session.is_usual()
             && (session.authenticated || node.access.is_open())
+            && !self.redirects_to_primary(session)
             && !node.pause.is_set()
             && !node.monitors.any()
             && !node.hot_keys.is_active()
@@ -200,28 +207,23 @@ impl Batch<'_, '_> {
         let will_write = group.iter().any(|(_, it)| it.entry.command.flags.has(Flags::WRITE));
         let access = DirectAccess { author: session.author(), will_write, now_ms: self.now_ms };
         let (consensus, slot_table) = (node.consensus.as_ref(), self.slot_table(session));
-        let has_primary = self
-            .primary_config(session)
-            .is_some_and(|config| group.iter().any(|(key, _)| config.is_on_primary(key.name)));
-        let has_exceptions = consensus.is_some() || slot_table.is_some() || has_primary;
-        let is_exclusive =
-            group.iter().any(|(_, it)| it.entry.command.direct_mode == Mode::Exclusive);
-        // Unless they are locked exclusively, all keys are locked before the first request runs.
-        let mut has_role = false;
-        let mut runs_here = |batch: &Batch<'_, '_>, name: &[u8]| {
-            let needs_role = has_primary
-                && !has_role
-                && batch.config.last().is_some_and(|it| it.is_on_primary(name));
-            has_role |= needs_role && !is_exclusive;
+        let has_exceptions =
+            consensus.is_some() || slot_table.is_some() || self.may_need_primary(group, session);
+        let runs_here = |batch: &Batch<'_, '_>, request: &DirectRequest<'_>, name: &[u8]| {
             let owner = slot_table.and_then(|table| session.other_owner(key_slot(name), table));
             consensus.is_none_or(|it| it.prefix_of(name).is_none())
-                && (owner.is_none() && !needs_role
-                    || batch.target(owner, PrimaryUse::new(needs_role, will_write), session)
-                        == Target::Here)
+                && batch.runs_directly(owner, batch.place_directly(request, name, session), session)
         };
+        if has_exceptions && group.first().is_some_and(|(key, it)| !runs_here(self, it, key.name)) {
+            return 0;
+        }
+        let is_exclusive =
+            group.iter().any(|(_, it)| it.entry.command.direct_mode == Mode::Exclusive);
         let run = |request: &DirectRequest<'_>, key: &mut DirectKey<'_>| {
             let DirectRequest { entry, run, args } = *request;
-            if end >= full_bytes && done > 0 || has_exceptions && !runs_here(self, key.name()) {
+            if end >= full_bytes && done > 0
+                || has_exceptions && !runs_here(self, request, key.name())
+            {
                 return false;
             }
             self.note_last(entry, session);
@@ -248,6 +250,41 @@ impl Batch<'_, '_> {
         }
         self.serve_waiting();
         done
+    }
+
+    /// Whether any of these requests may have to run on the primary, or to wait for it.
+    #[inline]
+    fn may_need_primary(
+        &self,
+        group: &[(KeyRef<'_>, DirectRequest<'_>)],
+        session: &Session,
+    ) -> bool {
+        let Some(placer) = self.placer(session) else { return false };
+        let needs_primary = |(key, it): &(KeyRef<'_>, DirectRequest<'_>)| {
+            let placement = placer.place_on_key(it.entry, it.args, key.name);
+            !self.needs_no_primary(in_pipeline(placement, session))
+        };
+        group.iter().any(needs_primary)
+    }
+
+    fn place_directly(
+        &self,
+        request: &DirectRequest<'_>,
+        name: &[u8],
+        session: &Session,
+    ) -> Placement {
+        let placement =
+            self.placer(session).map(|it| it.place_on_key(request.entry, request.args, name));
+        placement.map_or(Placement::NONE, |it| in_pipeline(it, session))
+    }
+
+    /// Whether a request runs here, and by its direct function. That of SET cannot keep the origin of
+    /// a string, as an update without a primary has to (D7).
+    fn runs_directly(&self, owner: Option<Owner>, placement: Placement, session: &Session) -> bool {
+        match self.target(owner, placement, session) {
+            Target::Local => !placement.needs_primary(),
+            target => target == Target::AsPrimary,
+        }
     }
 
     #[inline]

@@ -6,13 +6,16 @@ use super::request::linearizable;
 use super::request::permission;
 use super::request::refusal::{OUT_OF_MEMORY, Refusal, misconf, out_of_memory, resolve};
 use super::shared::script_refusals::busy;
-use super::table::{Flags, Reach};
+use super::table::class::Class;
+use super::table::{Command, CommandGroup, Flags, Reach};
 use super::{After, Args, Call, CommandError, ReplyMode, ResolvedRequest, Session};
+use headcount_base::MonoMs;
 use headcount_base::hash::hash_name;
 use headcount_node::{CachedConfig, Node, ThreadStats, clock};
 use headcount_replication::batch::WRITE_BYTES_MAX;
 use headcount_resp::{Protocol, ReplyWriter};
 use headcount_store::{KeyRef, Keys, Mode, Room};
+use std::cell::OnceCell;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 use stopwatch::{Stopwatch, alone};
@@ -32,6 +35,8 @@ pub struct Batch<'b, 'c> {
     thread_stats: &'b ThreadStats,
     config: &'c mut CachedConfig,
     now_ms: u64,
+    /// The monotonic time at the first read that has needed it.
+    arrived_ms: OnceCell<MonoMs>,
     stopwatch: Stopwatch,
     last: Option<&'static CommandEntry>,
 }
@@ -54,6 +59,16 @@ impl Plan {
         let planned = self.requests.get(self.next).copied().unwrap_or_default();
         self.next += 1;
         planned
+    }
+
+    /// Whether the requests only count and read, within transactions or not. The replies of such
+    /// requests wait for no other node.
+    pub fn has_only_counts(&self) -> bool {
+        let counts = |command: &Command| {
+            command.group == CommandGroup::Transactions
+                || !command.keys.is_empty() && command.usual_class() <= Class::Read
+        };
+        self.requests.iter().all(|it| it.entry.is_some_and(|entry| counts(entry.command)))
     }
 }
 
@@ -79,7 +94,8 @@ impl<'b, 'c> Batch<'b, 'c> {
         if let Some(cluster) = &node.cluster {
             node.keyspace.extend_stamp_limit(now_ms, || cluster.now().mono_ms.get());
         }
-        Batch { node, thread_stats, config, now_ms, stopwatch: Stopwatch::start(), last: None }
+        let (arrived_ms, stopwatch) = (OnceCell::new(), Stopwatch::start());
+        Batch { node, thread_stats, config, now_ms, arrived_ms, stopwatch, last: None }
     }
 
     /// Runs one request of `session` and appends its reply to `out`.
@@ -210,6 +226,7 @@ impl<'b, 'c> Batch<'b, 'c> {
     /// Records the time of the last commands. The caller must call this after the last request.
     pub fn finish(mut self) {
         self.stopwatch.settle(self.thread_stats);
+        self.node.end_holding_messages();
     }
 
     fn refuse(

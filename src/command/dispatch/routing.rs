@@ -1,8 +1,7 @@
 //! Decides where a request is executed, by the route in its command's row, and adds it to the
 //! session's round if that is another node (docs/design/forwarding.md).
 
-use super::routing_primary::end_round_if_mixed;
-use super::target::PrimaryUse;
+use super::routing_primary::note_placement;
 use super::*;
 use crate::request::forwarding::{Forwarded, Holder, Last, Part, Parts, RemoteWatch, may_write};
 use crate::request::merge::Merge;
@@ -49,7 +48,7 @@ impl<'b> Batch<'b, '_> {
     /// its dispatch and the moment at which they were locked.
     #[inline]
     pub(super) fn is_still_here(&self, request: &ResolvedRequest<'_>, session: &Session) -> bool {
-        let is_local = || request.placement.get().is_some_and(|it| !it.needs_primary);
+        let is_local = || request.placement.get().is_some_and(|it| !it.needs_primary());
         self.node.cluster.is_none()
             || is_local() && self.slot_table(session).is_none()
             || self.has_slots_and_role(request, session)
@@ -62,8 +61,7 @@ impl<'b> Batch<'b, '_> {
             (session.forwarding.is_forwarded || !needs_all)
                 && request.keys().all(|key| table.answers(key_slot(key), session.sender()))
         };
-        let has_role =
-            || !self.placement(request, session).needs_primary || self.serves_as_primary(session);
+        let has_role = || self.has_role(self.placement(request, session), session);
         // After MULTI only WATCH gets here with keys, and it is refused wherever they are.
         self.slot_table(session).is_none_or(is_here) && has_role() || session.is_in_transaction()
     }
@@ -91,7 +89,7 @@ impl<'b> Batch<'b, '_> {
             }
         }
         let is_remote = |slot: &u16| {
-            !matches!(self.locate(Some(*slot), PrimaryUse::None, session), Destination::Here)
+            !matches!(self.locate(Some(*slot), Placement::NONE, session), Destination::Here)
         };
         !slots.is_empty() && !self.is_linearizable(request) && slots.iter().all(is_remote)
     }
@@ -110,7 +108,12 @@ impl<'b> Batch<'b, '_> {
         if self.node.cluster.is_none() {
             return Destination::Here;
         }
-        if self.placement(request, session).needs_primary {
+        if self.redirects_to_primary(session)
+            && let Some(moved) = self.moved_to_primary(request, session)
+        {
+            return Destination::Refused(moved);
+        }
+        if !self.needs_no_primary(self.placement(request, session)) {
             return self.route(request, session);
         }
         // These are the most frequent cases of `route`.
@@ -119,7 +122,7 @@ impl<'b> Batch<'b, '_> {
             (Route::Local, [], _) if session.forwarding.round.is_none() => Destination::Here,
             (Route::ByKey | Route::Split(_), [key], Some(table)) => {
                 let key = request.args.get(key.at).unwrap_or_default();
-                self.route_slot(key_slot(key), PrimaryUse::None, table, session)
+                self.route_slot(key_slot(key), Placement::NONE, table, session)
             }
             _ => self.route(request, session),
         }
@@ -139,7 +142,6 @@ impl<'b> Batch<'b, '_> {
             self.count_cross_slot(entry);
         }
         let (table, placement) = (self.slot_table(session), self.placement(request, session));
-        let used = PrimaryUse::new(placement.needs_primary, entry.command.flags.has(Flags::WRITE));
         let among_groups = match (table, refusal, route, request.keys().next()) {
             (None, .., Some(_)) => Destination::Here,
             (Some(_), Some(text), ..) => Destination::Refused(text),
@@ -147,7 +149,7 @@ impl<'b> Batch<'b, '_> {
                 split_by_keys(request, split, table, session)
             }
             (Some(table), .., Some(key)) => {
-                return self.route_slot(key_slot(key), used, table, session);
+                return self.route_slot(key_slot(key), placement, table, session);
             }
             // MULTI changes nothing that the requests of a round depend on.
             _ if session.forwarding.round.is_some() && entry.full_name != "multi" => {
@@ -159,7 +161,7 @@ impl<'b> Batch<'b, '_> {
             _ => self.route_without_keys(request, placement, session),
         };
         match among_groups {
-            Destination::Here if placement.needs_primary => self.locate(None, used, session),
+            Destination::Here => self.locate(None, placement, session),
             // This node's piece must not overtake what the round has for the primary.
             Destination::Split(..)
                 if session
@@ -185,12 +187,17 @@ impl<'b> Batch<'b, '_> {
         let Some(cluster) = &self.node.cluster else { return Destination::Here };
         let table = &*cluster.slot_table;
         let covers_groups = table.is_partial()
-            && placement.needs_primary
-            && self
-                .primary_config(session)
-                .is_some_and(|config| config.one_address.single_server_view);
-        let adds_primary = !placement.needs_primary && self.follows_primary(session);
-        let merge = match request.entry.command.route {
+            && placement.needs_primary()
+            && self.config.last().is_some_and(|config| config.has_single_server_view());
+        let route = request.entry.command.route;
+        // SCRIPT KILL has to reach a primary that is busy. Its cache can wait for a later script.
+        let adds_primary = !placement.needs_primary()
+            && self.follows_primary(session)
+            && !(route == Route::AllGroups(Needs::Own) && cluster.primary.is_unserved());
+        if covers_groups && matches!(route, Route::Browse(_)) {
+            self.node.single_server.note_sum_asked();
+        }
+        let merge = match route {
             Route::AllGroups(needs) if table.is_partial() || adds_primary => Merge::Alike(needs),
             _ if !covers_groups => return Destination::Here,
             Route::Browse(Browse::Sum) => Merge::Sum,
@@ -207,11 +214,11 @@ impl<'b> Batch<'b, '_> {
     fn route_slot(
         &mut self,
         slot: u16,
-        used: PrimaryUse,
+        placement: Placement,
         table: &SlotTable,
         session: &mut Session,
     ) -> Destination {
-        let located = self.locate(Some(slot), used, session);
+        let located = self.locate(Some(slot), placement, session);
         let group = match located {
             Destination::Group(group) if group != Owners::OWN_PRIMARY => group,
             _ => return located,
@@ -231,8 +238,8 @@ impl<'b> Batch<'b, '_> {
         table: &SlotTable,
         session: &Session,
     ) -> Option<String> {
-        let may_redirect = !session.forwarding.is_forwarded && !session.forwarding.is_resumed;
-        if !(may_redirect && self.config.get(&self.node.config).cluster_member.redirects)
+        if !(session.may_be_redirected()
+            && self.config.get(&self.node.config).cluster_member.redirects)
             || table.slot_map().assignment(slot).phase() == SlotPhase::HandingOver
         {
             return None;
@@ -263,7 +270,6 @@ impl<'b> Batch<'b, '_> {
             Destination::Split(split, groups) => add_split(request, split, &groups, session),
             Destination::Each(each) => add_for_each(request, *each, session),
         };
-        end_round_if_mixed(self.placement(request, session), session);
         let silent = take_silence(session);
         let (Some(round), Some(parts)) = (&mut session.forwarding.round, parts) else { return };
         // The statistics count the command when this node executes its own piece.
@@ -289,13 +295,15 @@ impl<'b> Batch<'b, '_> {
         if group == Owners::OWN_PRIMARY {
             self.track_forwarded(request, session);
         }
-        let may_block = may_block(request);
-        let resumes = may_block && self.placement(request, session).needs_primary;
+        let (may_block, placement) = (may_block(request), self.placement(request, session));
+        let resumes = may_block && placement.needs_primary();
         let round = session.forwarding.round.as_mut()?;
         let (index, part) = round.part_for(group);
         part.resumes = resumes;
         part.push(args.iter(), may_write(entry));
         self.note_script(entry, args, part);
+        note_placement(placement, group, session);
+        let round = session.forwarding.round.as_mut()?;
         if may_block {
             (round.last, session.after) = (Last::Blocking, After::AwaitForwarding);
         } else if entry.command.group == CommandGroup::Transactions {

@@ -5,11 +5,9 @@
 //! the order of the queue.
 
 use super::routing::{CROSS_SLOT, refusal_with_groups};
-use super::routing_primary::end_round_if_mixed;
-use super::target::PrimaryUse;
+use super::routing_primary::note_placement;
 use super::*;
 use crate::request::forwarding::{Forwarded, Holder, Last, Parts};
-use crate::request::placement::Placement;
 use crate::request::queue::{Queue, Queued};
 use headcount_base::key_slot;
 use headcount_replication::Owners;
@@ -50,9 +48,8 @@ impl Batch<'_, '_> {
         {
             return ExecDestination::Later;
         }
-        let needs_primary = self.placement_of_exec(queue, session).needs_primary;
-        let used = PrimaryUse::new(needs_primary, queue.flags_of(exec).has(Flags::WRITE));
-        let destination = self.locate(table.and(slot), used, session);
+        let destination =
+            self.locate(table.and(slot), self.placement_of_exec(queue, session), session);
         match (table.and(refusal), destination) {
             (Some(text), _) | (_, Destination::Refused(text)) => ExecDestination::Refused(text),
             (_, Destination::Here) if is_remote_watch => ExecDestination::WatchLost,
@@ -66,12 +63,11 @@ impl Batch<'_, '_> {
     }
 
     /// Whether a transaction for another node has to fail because of keys that are watched here.
-    /// Keys outside `primary-prefix` are always watched here, and are checked now.
+    /// Local keys are always watched here, and are checked now.
     fn loses_watch(&self, group: usize, session: &Session) -> bool {
-        let config = self.primary_config(session).filter(|_| group == Owners::OWN_PRIMARY);
+        let placer = self.placer(session).filter(|_| group == Owners::OWN_PRIMARY);
         session.watches()
-            && (config
-                .is_none_or(|it| Placement::of_keys(session.watched_names(), it).needs_primary)
+            && (placer.is_none_or(|it| it.place_watch(session.watched_names()).needs_primary())
                 || session.client.watch().has_changed())
     }
 
@@ -107,10 +103,9 @@ impl Batch<'_, '_> {
         watched: &[WatchedKey],
         session: &Session,
     ) -> bool {
-        if let Some(config) = self.primary_config(session) {
-            let watched = Placement::of_keys(watched.iter().map(|it| it.key().name), config);
-            let placement = Placement::of_queue(queue, config).join(watched);
-            if placement.needs_primary && !self.serves_as_primary(session) {
+        if let Some(placer) = self.placer(session) {
+            let watched = placer.place_watch(watched.iter().map(|it| it.key().name));
+            if !self.has_role(placer.place_queue(queue).join(watched), session) {
                 return false;
             }
         }
@@ -160,7 +155,7 @@ impl Batch<'_, '_> {
             (round.last, session.after) =
                 (Last::Transaction { watched_on, rest }, After::AwaitForwarding);
         }
-        end_round_if_mixed(placement, session);
+        note_placement(placement, group, session);
         spare
     }
 

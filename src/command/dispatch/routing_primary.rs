@@ -1,22 +1,24 @@
 //! Decides whether a request for this node's group is executed here or on the group's primary
 //! (docs/design/primary.md).
 
-use super::target::PrimaryUse;
 use super::*;
 use crate::request::merge::Merge;
-use crate::request::placement::Placement;
+use crate::request::placement::{Placement, Placer};
 use crate::request::queue::Queue;
+use crate::shared::cluster_members::client_address_of;
 use crate::table::Route;
-use headcount_config::Config;
-use headcount_replication::Owners;
-use headcount_replication::forwarding::Target;
+use headcount_base::{UnixMs, key_slot};
+use headcount_replication::forwarding::Class;
+use headcount_replication::{Owners, PrimaryRoute};
 
 impl Batch<'_, '_> {
-    /// The configuration, if some of the session's requests have to run on the primary.
+    /// What places the session's requests, if some of them may have to run on the primary.
     #[inline]
-    pub(super) fn primary_config(&self, session: &Session) -> Option<&Config> {
-        self.node.cluster.as_ref()?;
-        self.config.last().filter(|it| it.needs_primary() && !session.execution.is_own)
+    pub(super) fn placer(&self, session: &Session) -> Option<Placer<'_>> {
+        let cluster = self.node.cluster.as_ref().filter(|_| !session.execution.is_own)?;
+        let levels = &self.config.last().filter(|it| it.needs_primary())?.one_address.levels;
+        let (role, slot_table) = (&*cluster.primary, &*cluster.slot_table);
+        Some(Placer { levels, role, slot_table, scripts: &self.node.scripts, now_ms: self.now_ms })
     }
 
     #[inline]
@@ -27,17 +29,18 @@ impl Batch<'_, '_> {
                 && (session.modes.read_only || session.execution.in_exec)
         };
         let known = request.placement.get();
-        let placement = known.unwrap_or_else(|| match self.primary_config(session) {
-            Some(config) if !is_for_this_node() => Placement::of(request, config),
-            _ => Placement::default(),
+        let placement = known.unwrap_or_else(|| match self.placer(session) {
+            Some(placer) if !is_for_this_node() => in_pipeline(placer.place(request), session),
+            _ => Placement::NONE,
         });
         request.placement.set(Some(placement));
         placement
     }
 
-    /// Whether this node is still the primary for a request whose keys it has locked.
-    pub(super) fn serves_as_primary(&self, session: &Session) -> bool {
-        self.target(None, PrimaryUse::Read, session) == Target::Here
+    /// Whether this node may still execute a request whose keys it has locked.
+    #[inline]
+    pub(super) fn has_role(&self, placement: Placement, session: &Session) -> bool {
+        !placement.needs_primary() || self.target(None, placement, session).is_here()
     }
 
     /// Whether a request, or the transaction of EXEC, is forwarded because this node follows a
@@ -51,12 +54,46 @@ impl Batch<'_, '_> {
             Some(queue) if request.entry.is_exec() => self.placement_of_exec(queue, session),
             _ => self.placement(request, session),
         };
-        placement.needs_primary && self.follows_primary(session)
+        let route = self.node.cluster.as_ref().map(|it| it.primary_route(placement.class));
+        matches!(route, Some(PrimaryRoute::Forward(_)))
     }
 
     pub(super) fn follows_primary(&self, session: &Session) -> bool {
-        self.primary_config(session).is_some()
-            && self.node.cluster.iter().any(|cluster| cluster.primary.followed().is_some())
+        self.placer(session).is_some_and(|placer| placer.role.followed().is_some())
+    }
+
+    /// Whether this node sends the session's client to its primary, because it has been the primary
+    /// itself since the client connected. A cluster client would otherwise stay until this node
+    /// stops.
+    #[inline]
+    pub(super) fn redirects_to_primary(&self, session: &Session) -> bool {
+        let is_former_primary = |Placer { role, .. }: Placer<'_>| {
+            role.followed().is_some()
+                && !role.is_unserved()
+                && role.was_held_since(UnixMs::new(session.client.created_ms))
+        };
+        // A client without a local address is a part of this process, such as the HTTP server.
+        self.config.last().is_some_and(|config| config.cluster_member.redirects)
+            && self.placer(session).is_some_and(is_former_primary)
+            && session.may_be_redirected()
+            && !session.client.laddr.is_empty()
+    }
+
+    /// The error MOVED for a request on keys of this node's group, unless they are local. After
+    /// READONLY, reads stay on this node.
+    #[cold]
+    pub(super) fn moved_to_primary(
+        &self,
+        request: &ResolvedRequest<'_>,
+        session: &Session,
+    ) -> Option<String> {
+        let (placement, slot) =
+            (self.placement(request, session), key_slot(request.keys().next()?));
+        let stays = session.modes.read_only && request.entry.command.flags.has(Flags::READONLY)
+            || placement.class == Class::Count && !placement.has_keys_by_class
+            || self.slot_table(session).is_some_and(|table| !session.runs_here(slot, table));
+        let group = &self.config.last().filter(|_| !stays)?.cluster_member.group;
+        Some(format!("MOVED {slot} {}", client_address_of(self.node, session, group)?))
     }
 
     /// Finds the nodes for a forwarded request without keys. Another group reaches this one through
@@ -75,7 +112,7 @@ impl Batch<'_, '_> {
         };
         let (table, me) = (&*cluster.slot_table, self.node.keyspace.me().node_id());
         let slot_map = table.slot_map();
-        if placement.needs_primary
+        if placement.needs_primary()
             || !self.follows_primary(session)
             || slot_map.group_of(origin) == slot_map.group_of(me)
         {
@@ -88,10 +125,11 @@ impl Batch<'_, '_> {
 
     /// The kinds of keys that a transaction uses or watches.
     pub(super) fn placement_of_exec(&self, queue: &Queue, session: &Session) -> Placement {
-        let Some(config) = self.primary_config(session) else { return Placement::default() };
-        let remote = session.forwarding.watch.map(|_| Placement::PRIMARY).unwrap_or_default();
-        let watched = Placement::of_keys(session.watched_names(), config).join(remote);
-        Placement::of_queue(queue, config).join(watched)
+        let Some(placer) = self.placer(session) else { return Placement::NONE };
+        let remote =
+            session.forwarding.watch.map_or(Placement::NONE, |_| placer.place_remote_watch());
+        let watched = placer.place_watch(session.watched_names()).join(remote);
+        in_pipeline(placer.place_queue(queue).join(watched), session)
     }
 
     /// Remembers the keys that a request for this group's primary may read, for CLIENT TRACKING.
@@ -107,13 +145,26 @@ impl Batch<'_, '_> {
     }
 }
 
-/// Ends the session's forwarding round after a request that the primary executes on keys of both
-/// kinds. The client's next request may use one of them on this node.
-pub(super) fn end_round_if_mixed(placement: Placement, session: &mut Session) {
-    if let Some(round) = session.forwarding.round.as_mut().filter(|_| placement.is_mixed())
-        && round.has_part_for(Owners::OWN_PRIMARY)
-    {
-        round.part_for(Owners::OWN_PRIMARY).1.is_mixed = true;
-        session.after = After::AwaitForwarding;
+/// Lets a count or read go along with the requests that the session's round has for the primary (D5).
+#[inline]
+pub(super) fn in_pipeline(placement: Placement, session: &Session) -> Placement {
+    let round = session.forwarding.round.as_ref().filter(|_| placement.has_keys_by_class);
+    match round.is_some_and(|it| it.has_part_for(Owners::OWN_PRIMARY)) {
+        true => Placement { class: placement.class.behind_forwarded(), ..placement },
+        false => placement,
+    }
+}
+
+/// Notes the placement of the request that was last added to the part for a `group`. The round
+/// ends if the primary gets local keys, because the client's next request may use them on this node.
+pub(super) fn note_placement(placement: Placement, group: usize, session: &mut Session) {
+    let Some(round) = &mut session.forwarding.round else { return };
+    let (_, part) = round.part_for(group);
+    part.place_last(placement);
+    if group == Owners::OWN_PRIMARY {
+        part.has_keys_by_class |= placement.has_keys_by_class;
+        if placement.is_mixed() {
+            (part.is_mixed, session.after) = (true, After::AwaitForwarding);
+        }
     }
 }

@@ -1,7 +1,7 @@
 //! Execution of scripts, and of the commands that they call.
 
 use super::routing::refusal_with_groups;
-use super::target::{NO_QUORUM, NO_REPLICAS, PrimaryUse};
+use super::target::{NO_QUORUM, NO_REPLICAS};
 use super::*;
 use crate::call::MANY;
 use crate::shared::lua::{ThreadState, is_brief, log, with_state};
@@ -13,7 +13,7 @@ use headcount_base::key_slot;
 use headcount_node::Receipts;
 use headcount_node::Scripts;
 use headcount_node::scripts::Started;
-use headcount_replication::forwarding::Target;
+use headcount_replication::forwarding::{Class, Target};
 use headcount_resp::{Protocol, Span};
 use headcount_script::{Code, Host, ScriptFlags};
 use headcount_store::Scope;
@@ -59,7 +59,7 @@ impl<'b> Batch<'b, '_> {
 
     /// Runs a script that a connection has handed over to the script thread.
     pub fn execute_handed_over(&mut self, mut request: ScriptRequest) -> ScriptDone {
-        // Whether the request may still run here depends on the current `primary-prefix`.
+        // Whether the request may still run here depends on the current prefixes.
         self.config.get(&self.node.config);
         let mut reply = Vec::new();
         let (entry, wrapper) = (request.entry, request.wrapper.take());
@@ -143,12 +143,12 @@ fn run_in(
     drop(run);
     let wrote = host.session.drains.wrote;
     call.session.drains.dumped = call.session.drains.dumped.max(host.session.drains.dumped);
-    call.session.drains.note_as_primary(host.session.drains.as_primary.get());
+    call.session.drains.note_as_primary(Class::Decision, host.session.drains.as_primary.get());
     // A request that declares keys of several slots has been counted already.
     if host.has_left_slot && keys.iter().all(|key| Some(key_slot(key)) == host.slot) {
         registry::named(call.args).into_iter().for_each(|entry| batch.count_cross_slot(entry));
     }
-    batch.finish();
+    batch.stopwatch.settle(batch.thread_stats);
     call.session.drains.wrote = wrote;
     // The script's SELECT does not affect the caller, so the caller's database is shown again.
     call.session.select(call.session.db);
@@ -248,14 +248,16 @@ impl Calls<'_, '_, '_> {
 
     /// The error for a command that needs keys of another node.
     fn refusal_by_groups(&mut self, request: &ResolvedRequest<'_>) -> Option<String> {
-        if self.batch.placement(request, &self.session).needs_primary {
+        let mut placement = self.batch.placement(request, &self.session);
+        if placement.needs_primary() {
             // As in Redis, a script that has written may finish without followers.
             let has_written = self.scripts.running.has_written();
-            let writes = request.entry.command.flags.has(Flags::WRITE) && !has_written;
+            placement.writes_primary_keys &= !has_written;
+            request.placement.set(Some(placement));
             let needs_quorum =
                 || self.batch.config.last().is_some_and(|it| it.one_address.rules.quorum);
-            match self.batch.target(None, PrimaryUse::new(true, writes), &self.session) {
-                Target::Here => {}
+            match self.batch.target(None, placement, &self.session) {
+                Target::Local | Target::AsPrimary => {}
                 Target::NoReplicas => return Some(NO_REPLICAS.to_owned()),
                 Target::NoQuorum | Target::AfterHandover if needs_quorum() && !has_written => {
                     return Some(NO_QUORUM.to_owned());

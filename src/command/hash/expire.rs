@@ -3,6 +3,7 @@
 use super::{READ, READ_FAST, UPDATES, fields};
 use crate::shared::member_deadline::{self, MemberCondition, deadline_of, reply_times};
 use crate::shared::time_unit::TimeOption;
+use crate::table::class::{ClassRule, update_if_past};
 use crate::table::{Command, Flags};
 use crate::{Args, Call, CommandError};
 use headcount_store::Kind;
@@ -16,6 +17,8 @@ const MANY_CONDITIONS: CommandError = CommandError::fixed("ERR Multiple conditio
 
 pub(crate) const HEXPIRE: Command = Command {
     name: "hexpire",
+    class: ClassRule::HEARTBEAT
+        .unless(|it, now_ms| update_if_past(TimeOption::EX, it.get(2), now_ms)),
     summary: "Makes hash fields expire after a number of seconds.",
     syntax: "key seconds [NX | XX | GT | LT] FIELDS numfields field [field ...]",
     run: |call| set_deadlines(call, "hexpire", TimeOption::EX),
@@ -24,6 +27,8 @@ pub(crate) const HEXPIRE: Command = Command {
 
 pub(crate) const HPEXPIRE: Command = Command {
     name: "hpexpire",
+    class: ClassRule::HEARTBEAT
+        .unless(|it, now_ms| update_if_past(TimeOption::PX, it.get(2), now_ms)),
     summary: "Makes hash fields expire after a number of milliseconds.",
     syntax: "key milliseconds [NX | XX | GT | LT] FIELDS numfields field [field ...]",
     run: |call| set_deadlines(call, "hpexpire", TimeOption::PX),
@@ -32,6 +37,8 @@ pub(crate) const HPEXPIRE: Command = Command {
 
 pub(crate) const HEXPIREAT: Command = Command {
     name: "hexpireat",
+    class: ClassRule::HEARTBEAT
+        .unless(|it, now_ms| update_if_past(TimeOption::EXAT, it.get(2), now_ms)),
     summary: "Makes hash fields expire at a Unix time in seconds.",
     syntax: "key unix-time-seconds [NX | XX | GT | LT] FIELDS numfields field [field ...]",
     run: |call| set_deadlines(call, "hexpireat", TimeOption::EXAT),
@@ -40,6 +47,8 @@ pub(crate) const HEXPIREAT: Command = Command {
 
 pub(crate) const HPEXPIREAT: Command = Command {
     name: "hpexpireat",
+    class: ClassRule::HEARTBEAT
+        .unless(|it, now_ms| update_if_past(TimeOption::PXAT, it.get(2), now_ms)),
     summary: "Makes hash fields expire at a Unix time in milliseconds.",
     syntax: "key unix-time-milliseconds [NX | XX | GT | LT] FIELDS numfields field [field ...]",
     run: |call| set_deadlines(call, "hpexpireat", TimeOption::PXAT),
@@ -88,6 +97,7 @@ pub(crate) const HPEXPIRETIME: Command = Command {
 
 pub(crate) const HPERSIST: Command = Command {
     name: "hpersist",
+    class: ClassRule::UPDATE,
     flags: Flags::WRITE.or(Flags::FAST),
     keys: UPDATES,
     summary: "Cancels the expiry of hash fields.",

@@ -3,12 +3,15 @@
 use super::{ADDS, GROW, READ, fields, notify, notify_removed, reply_count};
 use crate::shared::member_deadline::deadline_of;
 use crate::shared::time_unit::TimeOption;
+use crate::table::class::{ClassRule, decision_if_any, of_read_with_deadline, options_before};
 use crate::table::{Command, Flags, KeySpec};
 use crate::{Args, Call, CommandError};
 use headcount_store::{HashEdit, KeyRef, MemberDeadline, Missing};
 
 pub(crate) const HSETEX: Command = Command {
     name: "hsetex",
+    class: ClassRule::OVERWRITE
+        .unless(|it, _| decision_if_any(options_before(it, "fields"), &["nx", "xx", "fnx", "fxx"])),
     arity: -6,
     keys: ADDS,
     since: "8.0.0",
@@ -22,6 +25,7 @@ pub(crate) const HSETEX: Command = Command {
 
 pub(crate) const HGETEX: Command = Command {
     name: "hgetex",
+    class: ClassRule::HEARTBEAT.unless(of_read_with_deadline),
     arity: -5,
     flags: Flags::WRITE.or(Flags::FAST),
     keys: &[KeySpec::first(&["RW", "access", "update"])],

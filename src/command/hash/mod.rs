@@ -13,6 +13,7 @@ use super::shared::member_deadline::removed;
 use super::table::common::{ADDS, LOOKS, READS, READS_AND_UPDATES, REMOVES, UPDATES};
 use super::table::{Command, CommandGroup, Flags, Route};
 use super::{Call, CommandError};
+use crate::table::class::ClassRule;
 use headcount_store::Mode;
 use headcount_store::{EventClasses, KeyRef};
 
@@ -37,6 +38,7 @@ const SHRINK: Command = Command { flags: Flags::WRITE.or(Flags::FAST), keys: REM
 pub(crate) const ROWS: &[Command] = &[
     Command {
         name: "hset",
+        class: ClassRule::OVERWRITE,
         arity: -4,
         summary: "Writes hash fields, and replies with how many of them are new.",
         complexity: "O(N) for N given fields",
@@ -46,6 +48,7 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "hmset",
+        class: ClassRule::OVERWRITE,
         arity: -4,
         summary: "Writes hash fields like HSET, but replies with OK.",
         complexity: "O(N) for N given fields",
@@ -64,6 +67,7 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "hdel",
+        class: ClassRule::UPDATE,
         arity: -3,
         summary: "Removes hash fields. The key disappears with its last field.",
         complexity: "O(N) for N given fields",
@@ -140,6 +144,7 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "hincrby",
+        class: ClassRule::COUNT,
         direct: Some(count::hincrby_directly),
         direct_mode: Mode::Exclusive,
         direct_member: Some(2),
@@ -152,6 +157,7 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "hincrbyfloat",
+        class: ClassRule::COUNT,
         arity: 4,
         keys: READS_AND_UPDATES,
         since: "2.6.0",

@@ -6,6 +6,7 @@ mod debug;
 
 use super::table::common::ADDS;
 use super::table::{Command, CommandGroup, Flags, KeyPositions, KeySpec, Route};
+use crate::table::class::ClassRule;
 
 /// PFCOUNT needs write access because it caches the cardinality in the string.
 const COUNTED: &[KeySpec] = &[KeySpec {
@@ -29,6 +30,7 @@ const BASE: Command = Command { group: CommandGroup::HyperLogLog, ..Command::rou
 pub(crate) const ROWS: &[Command] = &[
     Command {
         name: "pfadd",
+        class: ClassRule::HEARTBEAT,
         arity: -2,
         flags: Flags::WRITE.or(Flags::DENYOOM).or(Flags::FAST),
         keys: ADDS,

@@ -74,7 +74,7 @@ impl Share {
         let cluster = call.node.cluster.as_ref().filter(|_| is_routed(call))?;
         let (slot_map, config) = (cluster.slot_table.slot_map(), call.node.config());
         // A transaction or script runs in one group.
-        let covers_all = config.one_address.single_server_view && !call.session.execution.in_exec;
+        let covers_all = config.has_single_server_view() && !call.session.execution.in_exec;
         (covers_all && slot_map.is_divided()).then(|| {
             let slots = slot_map.slots(|it| it.owner() == config.cluster_member.group);
             Share { slot_map, slots }

@@ -6,6 +6,7 @@ use crate::shared::direct::{DirectCall, DirectEffect, valid};
 use crate::shared::key_deadline::end_at;
 use crate::shared::races::has_several_writers;
 use crate::shared::time_unit::{TimeOption, invalid_expire_time};
+use crate::table::class::{ClassRule, update_if_past};
 use crate::table::{Command, Flags, KeySpec, Route};
 use crate::{Call, CommandError};
 use headcount_base::number::parse_i64;
@@ -13,6 +14,8 @@ use headcount_store::{AccessError, EventClasses, Mode};
 
 pub(crate) const EXPIRE: Command = Command {
     name: "expire",
+    class: ClassRule::HEARTBEAT
+        .unless(|it, now_ms| update_if_past(TimeOption::EX, it.get(2), now_ms)),
     linearizable: Some(linearizable::expire),
     since: "1.0.0",
     summary: "Makes a key expire after a number of seconds.",
@@ -24,6 +27,8 @@ pub(crate) const EXPIRE: Command = Command {
 
 pub(crate) const PEXPIRE: Command = Command {
     name: "pexpire",
+    class: ClassRule::HEARTBEAT
+        .unless(|it, now_ms| update_if_past(TimeOption::PX, it.get(2), now_ms)),
     linearizable: Some(linearizable::pexpire),
     since: "2.6.0",
     summary: "Makes a key expire after a number of milliseconds.",
@@ -35,6 +40,8 @@ pub(crate) const PEXPIRE: Command = Command {
 
 pub(crate) const EXPIREAT: Command = Command {
     name: "expireat",
+    class: ClassRule::HEARTBEAT
+        .unless(|it, now_ms| update_if_past(TimeOption::EXAT, it.get(2), now_ms)),
     since: "1.2.0",
     summary: "Makes a key expire at a Unix time in seconds.",
     syntax: "key unix-time-seconds [NX | XX | GT | LT]",
@@ -45,6 +52,8 @@ pub(crate) const EXPIREAT: Command = Command {
 
 pub(crate) const PEXPIREAT: Command = Command {
     name: "pexpireat",
+    class: ClassRule::HEARTBEAT
+        .unless(|it, now_ms| update_if_past(TimeOption::PXAT, it.get(2), now_ms)),
     since: "2.6.0",
     summary: "Makes a key expire at a Unix time in milliseconds.",
     syntax: "key unix-time-milliseconds [NX | XX | GT | LT]",

@@ -4,6 +4,7 @@ use super::restore::value_in;
 use crate::registry;
 use crate::request::refusal::fits;
 use crate::shared::hll_registers::merge;
+use crate::table::class::ClassRule;
 use crate::table::{Command, Flags, KeySpec, Route};
 use crate::{Args, Call, CommandError};
 use headcount_base::double::parse_f64;
@@ -16,6 +17,7 @@ use headcount_store::{
 
 pub(crate) const GUEST: Command = Command {
     name: "guest",
+    class: ClassRule::COUNT,
     arity: -6,
     flags: Flags::WRITE.or(Flags::DENYOOM).or(Flags::DANGEROUS),
     keys: &[KeySpec::first(&["RW", "access", "update"])],

@@ -1,6 +1,7 @@
 //! DEL, UNLINK, EXISTS, TOUCH and TYPE.
 
 use super::{EVERY, FIRST, linearizable};
+use crate::table::class::ClassRule;
 use crate::table::{Command, Flags, KeySpec, Route, Split};
 use crate::{Call, CommandError};
 use headcount_store::Kind;
@@ -11,6 +12,7 @@ const LOOKS_AT_FIRST: &[KeySpec] = &[KeySpec { place: FIRST, access: &["RO"] }];
 
 pub(crate) const DEL: Command = Command {
     name: "del",
+    class: ClassRule::UPDATE,
     arity: -2,
     flags: Flags::WRITE,
     keys: REMOVES_EVERY,
@@ -26,6 +28,7 @@ pub(crate) const DEL: Command = Command {
 
 pub(crate) const UNLINK: Command = Command {
     name: "unlink",
+    class: ClassRule::UPDATE,
     arity: -2,
     flags: Flags::WRITE.or(Flags::FAST),
     keys: REMOVES_EVERY,

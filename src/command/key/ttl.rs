@@ -3,6 +3,7 @@
 use super::{FIRST, linearizable};
 use crate::shared::key_deadline::end_at;
 use crate::shared::time_unit::TimeUnit;
+use crate::table::class::ClassRule;
 use crate::table::{Command, Flags, KeySpec, Route};
 use crate::{Call, CommandError, shared::member_deadline};
 
@@ -52,6 +53,7 @@ pub(crate) const PEXPIRETIME: Command = Command {
 
 pub(crate) const PERSIST: Command = Command {
     name: "persist",
+    class: ClassRule::UPDATE,
     arity: -2,
     flags: Flags::WRITE.or(Flags::FAST),
     keys: &[KeySpec { place: FIRST, access: &["RW", "update"] }],

@@ -5,6 +5,7 @@ mod take;
 mod throttle;
 
 use super::table::{Command, CommandGroup, Flags, KeyPositions, KeySpec, Route};
+use crate::table::class::ClassRule;
 
 /// These commands check the memory themselves, so that clients can query limits and release
 /// reservations, even if none is left.
@@ -16,6 +17,7 @@ const BASE: Command =
 pub(crate) const ROWS: &[Command] = &[
     Command {
         name: "limit",
+        class: ClassRule::COUNT,
         arity: -4,
         flags: WRITE.or(Flags::FAST),
         keys: &[KeySpec::first(&["RW", "access", "update"])],
@@ -29,6 +31,7 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "mlimit",
+        class: ClassRule::COUNT,
         arity: -6,
         flags: WRITE.or(Flags::FAST).or(Flags::MOVABLEKEYS),
         keys: &[KeySpec {
@@ -45,6 +48,7 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "cl.throttle",
+        class: ClassRule::COUNT,
         arity: -5,
         flags: WRITE.or(Flags::FAST),
         keys: &[KeySpec::first(&["RW", "access", "update"])],

@@ -15,6 +15,7 @@ use super::table::common::{
 };
 use super::table::{Command, CommandGroup, Flags, Route};
 use super::{Call, CommandError};
+use crate::table::class::ClassRule;
 use headcount_store::{End, Missing};
 
 const READ_FAST: Flags = Flags::READONLY.or(Flags::FAST);
@@ -28,6 +29,7 @@ const BASE: Command = Command { group: CommandGroup::List, ..Command::routed(Rou
 pub(crate) const ROWS: &[Command] = &[
     Command {
         name: "lpush",
+        class: ClassRule::UPDATE,
         arity: -3,
         flags: GROW_FAST,
         keys: ADDS,
@@ -40,6 +42,7 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "rpush",
+        class: ClassRule::UPDATE,
         arity: -3,
         flags: GROW_FAST,
         keys: ADDS,
@@ -161,6 +164,7 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "lrem",
+        class: ClassRule::UPDATE,
         arity: 4,
         flags: Flags::WRITE,
         keys: REMOVES,
@@ -174,6 +178,7 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "ltrim",
+        class: ClassRule::UPDATE,
         arity: 4,
         flags: Flags::WRITE,
         keys: REMOVES,

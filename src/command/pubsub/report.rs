@@ -84,6 +84,7 @@ fn channels(call: &mut Call<'_, '_>, space: Space) -> Result<(), CommandError> {
 }
 
 fn numsub(call: &mut Call<'_, '_>, space: Space) -> Result<(), CommandError> {
+    call.node.single_server.note_sum_asked();
     let names = call.args.from(2);
     call.reply.array(2 * names.len());
     for name in names.iter() {

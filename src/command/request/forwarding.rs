@@ -8,8 +8,10 @@
 use crate::Args;
 use crate::registry::{self, CommandEntry};
 use crate::request::merge::Merge;
+use crate::request::placement::Placement;
 use crate::request::queue::Queue;
 use crate::table::Flags;
+use crate::table::class::Class;
 use headcount_base::NodeId;
 use headcount_replication::{Owner, Owners, Sender, SlotTable};
 use headcount_resp::{Protocol, ReplyWriter, items};
@@ -50,8 +52,8 @@ pub struct Forwarding {
     pub hops: u8,
     /// The ticket that the client's node has given to the blocking pop which ends the requests.
     pub pop_ticket: Option<u64>,
-    /// The ticket of each blocking pop that this node has executed for its own client under
-    /// `primary-quorum`, until their replies are sent.
+    /// The ticket of each blocking pop that this node has executed for its own client as the
+    /// primary, until their replies are sent.
     pub unanswered_pops: Vec<u64>,
 }
 
@@ -154,9 +156,12 @@ pub struct Part {
     /// The scripts that the pieces name by their digests, as far as this node knows them.
     pub scripts: Vec<Arc<Script>>,
     pub calls_functions: bool,
-    /// Whether the primary executes a request on keys that the client otherwise uses on its own
+    /// Whether the primary executes a request on local keys, which the client otherwise uses on its own
     /// node. Both nodes then exchange their writes, so that the client sees all of its own.
     pub is_mixed: bool,
+    /// Whether the primary executes a request on keys that the client counts and reads on its own
+    /// node. The two nodes have to exchange their writes only if the client's node is not in step.
+    pub has_keys_by_class: bool,
     /// Whether a request that is blocked at a target which fails goes on waiting at the next one.
     pub resumes: bool,
 }
@@ -170,6 +175,16 @@ pub struct Piece {
     pub commands: usize,
     /// Whether the piece may change data.
     pub writes: bool,
+    /// Whether the piece may run again if its reply is lost.
+    pub is_repeatable: bool,
+    /// Whether the client's node executes the piece itself if there is no primary (D6).
+    pub has_fallback: bool,
+}
+
+impl Piece {
+    fn new(end: usize, commands: usize, writes: bool) -> Piece {
+        Piece { end, commands, writes, is_repeatable: !writes, has_fallback: false }
+    }
 }
 
 impl ForwardingRound {
@@ -203,14 +218,32 @@ impl ForwardingRound {
 impl Part {
     pub fn new(group: usize) -> Part {
         let (bytes, pieces) = (Vec::with_capacity(PART_BYTES), Vec::new());
-        let (scripts, calls_functions, is_mixed, resumes) = Default::default();
-        Part { group, bytes, pieces, scripts, calls_functions, is_mixed, resumes }
+        let (scripts, calls_functions, is_mixed, has_keys_by_class, resumes) = Default::default();
+        Part {
+            group,
+            bytes,
+            pieces,
+            scripts,
+            calls_functions,
+            is_mixed,
+            has_keys_by_class,
+            resumes,
+        }
     }
 
     /// Adds a command as a piece of its own.
     pub fn push<'a>(&mut self, words: impl ExactSizeIterator<Item = &'a [u8]>, writes: bool) {
         self.write(words);
-        self.pieces.push(Piece { end: self.bytes.len(), commands: 1, writes });
+        self.pieces.push(Piece::new(self.bytes.len(), 1, writes));
+    }
+
+    /// Notes what becomes of the last piece if its target fails.
+    pub(crate) fn place_last(&mut self, placement: Placement) {
+        if let Some(piece) = self.pieces.last_mut() {
+            piece.is_repeatable |= placement.has_keys_by_class && !placement.is_unrepeatable;
+            piece.has_fallback =
+                self.group == Owners::OWN_PRIMARY && placement.class != Class::Decision;
+        }
     }
 
     /// Puts words before those of the last piece, which is a single command.
@@ -234,7 +267,7 @@ impl Part {
             writes |= may_write(request.entry);
         }
         self.write([exec.called.as_bytes()].into_iter());
-        self.pieces.push(Piece { end: self.bytes.len(), commands, writes });
+        self.pieces.push(Piece::new(self.bytes.len(), commands, writes));
     }
 
     fn write<'a>(&mut self, words: impl ExactSizeIterator<Item = &'a [u8]>) {
@@ -260,6 +293,11 @@ impl Part {
             }
         }
     }
+}
+
+/// Whether a command may block, and takes elements that only its reply has afterwards.
+pub fn is_blocking_pop(entry: &CommandEntry) -> bool {
+    ["blpop", "brpop", "blmpop", "bzpopmin", "bzpopmax", "bzmpop"].contains(&&*entry.full_name)
 }
 
 /// Whether a command may change data.

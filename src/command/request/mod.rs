@@ -15,5 +15,4 @@ pub(crate) mod resolved;
 pub(crate) mod script_request;
 pub mod secrets;
 pub mod synced;
-pub mod undo;
 pub mod users;

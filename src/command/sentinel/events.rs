@@ -18,9 +18,14 @@ pub fn announce_primary(node: &Node, noticed: &mut [Option<Instant>; 2]) {
         return;
     }
     node.sentinel.begin_use();
+    // The clients of a node without a majority may still reach the real primary.
+    if cluster.primary.is_in_minority() || cluster.primary.lacks_quorum() {
+        *noticed = [None; 2];
+        return;
+    }
     let status = cluster.status_without_keys();
     for uses_tls in [false, true] {
-        let primary = Instances::of_cluster(&status, uses_tls).primary;
+        let primary = Instances::of_cluster(node, &status, uses_tls).primary;
         if !primary.is_online || primary.port == 0 {
             continue;
         }

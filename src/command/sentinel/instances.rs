@@ -28,7 +28,8 @@ impl Instance {
 /// All nodes, by the roles in which they are shown.
 pub(super) struct Instances {
     pub(super) primary: Instance,
-    /// The other nodes of the primary's group.
+    /// The other nodes of the primary's group, if their ROLE is that of a replica. Predis checks
+    /// that, and reads from the primary if there is no replica.
     pub(super) replicas: Vec<Instance>,
     /// All nodes but this one.
     pub(super) sentinels: Vec<Instance>,
@@ -36,8 +37,9 @@ pub(super) struct Instances {
 
 impl Instances {
     /// The primary is that of the first group that has one online, since all nodes order the groups
-    /// alike. If no node is online, this one is shown as a primary that is down.
-    pub(super) fn of_cluster(status: &Status, uses_tls: bool) -> Instances {
+    /// alike. If no node is online, or this one refuses all keys, it is shown as a primary that is
+    /// down.
+    pub(super) fn of_cluster(node: &Node, status: &Status, uses_tls: bool) -> Instances {
         let priority = |node| status.roster.member(node).map_or(DEFAULT_PRIORITY, |it| it.priority);
         let instance = |member: &ClusterMember<'_>| Instance {
             id: format!("{:040x}", member.node),
@@ -55,11 +57,12 @@ impl Instances {
         };
         let shards = shards(status, uses_tls);
         let mut groups = shards.iter().filter_map(|shard| shard.members.split_first());
-        let chosen = groups.find(|(primary, _)| primary.is_online());
+        let chosen = groups.find(|(primary, _)| primary.is_online() && !node.refuses_all_keys());
+        let offered = chosen.filter(|_| node.config().one_address.report_replica_role);
         let all = shards.iter().flat_map(|shard| &shard.members);
         Instances {
             primary: chosen.map_or_else(myself, |(primary, _)| instance(primary)),
-            replicas: chosen.into_iter().flat_map(|(_, others)| others).map(instance).collect(),
+            replicas: offered.into_iter().flat_map(|(_, others)| others).map(instance).collect(),
             sentinels: all.filter(|member| member.node != status.node).map(instance).collect(),
         }
     }

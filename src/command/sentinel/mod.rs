@@ -85,7 +85,7 @@ const MASTERS: Command = Command {
 const REPLICAS: Command = Command {
     name: "replicas",
     since: "5.0.0",
-    summary: "Describes the other nodes of the primary's group.",
+    summary: "Describes the other nodes of the primary's group, under report-replica-role.",
     run: replicas,
     ..BASE
 };
@@ -159,7 +159,7 @@ fn sentinels(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 fn instances(call: &Call<'_, '_>) -> Instances {
     let uses_tls = has_tls_ports(call.node, call.session);
     match &call.node.cluster {
-        Some(cluster) => Instances::of_cluster(&cluster.status_without_keys(), uses_tls),
+        Some(cluster) => Instances::of_cluster(call.node, &cluster.status_without_keys(), uses_tls),
         None => Instances::alone(call.node, &call.session.client.laddr, uses_tls),
     }
 }
@@ -171,7 +171,8 @@ fn named_instances(call: &Call<'_, '_>) -> Instances {
     state.remember(&call.args[2]);
     // The primary may change before the timer first looks at it.
     let uses_tls = has_tls_ports(call.node, call.session);
-    if instances.primary.is_online {
+    let is_in_minority = call.node.cluster.as_ref().is_some_and(|it| it.primary.is_in_minority());
+    if instances.primary.is_online && !is_in_minority {
         state.announced.lock()[usize::from(uses_tls)]
             .get_or_insert_with(|| instances.primary.address());
     }

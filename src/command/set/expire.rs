@@ -5,11 +5,14 @@ use super::{BASE, READ_FAST, READS, UPDATES, WRITE_FAST, members};
 use crate::shared::member_deadline::{self, MemberCondition, counted, deadline_of, reply_times};
 use crate::shared::time_unit::TimeOption;
 use crate::table::Command;
+use crate::table::class::{ClassRule, update_if_past};
 use crate::{Args, Call, CommandError};
 use headcount_store::Kind;
 
 pub(crate) const SEXPIRE: Command = Command {
     name: "sexpire",
+    class: ClassRule::HEARTBEAT
+        .unless(|it, now_ms| update_if_past(TimeOption::EX, it.get(2), now_ms)),
     summary: "Makes set members expire after a number of seconds.",
     syntax: "key seconds [NX | XX | GT | LT] MEMBERS nummembers member [member ...]",
     run: |call| set_deadlines(call, "sexpire", TimeOption::EX),
@@ -18,6 +21,8 @@ pub(crate) const SEXPIRE: Command = Command {
 
 pub(crate) const SPEXPIRE: Command = Command {
     name: "spexpire",
+    class: ClassRule::HEARTBEAT
+        .unless(|it, now_ms| update_if_past(TimeOption::PX, it.get(2), now_ms)),
     summary: "Makes set members expire after a number of milliseconds.",
     syntax: "key milliseconds [NX | XX | GT | LT] MEMBERS nummembers member [member ...]",
     run: |call| set_deadlines(call, "spexpire", TimeOption::PX),
@@ -26,6 +31,8 @@ pub(crate) const SPEXPIRE: Command = Command {
 
 pub(crate) const SEXPIREAT: Command = Command {
     name: "sexpireat",
+    class: ClassRule::HEARTBEAT
+        .unless(|it, now_ms| update_if_past(TimeOption::EXAT, it.get(2), now_ms)),
     summary: "Makes set members expire at a Unix time in seconds.",
     syntax: "key unix-time-seconds [NX | XX | GT | LT] MEMBERS nummembers member [member ...]",
     run: |call| set_deadlines(call, "sexpireat", TimeOption::EXAT),
@@ -34,6 +41,8 @@ pub(crate) const SEXPIREAT: Command = Command {
 
 pub(crate) const SPEXPIREAT: Command = Command {
     name: "spexpireat",
+    class: ClassRule::HEARTBEAT
+        .unless(|it, now_ms| update_if_past(TimeOption::PXAT, it.get(2), now_ms)),
     summary: "Makes set members expire at a Unix time in milliseconds.",
     syntax: "key unix-time-milliseconds [NX | XX | GT | LT] MEMBERS nummembers member [member ...]",
     run: |call| set_deadlines(call, "spexpireat", TimeOption::PXAT),
@@ -82,6 +91,7 @@ pub(crate) const SPEXPIRETIME: Command = Command {
 
 pub(crate) const SPERSIST: Command = Command {
     name: "spersist",
+    class: ClassRule::UPDATE,
     flags: WRITE_FAST,
     keys: UPDATES,
     summary: "Cancels the expiry of set members.",

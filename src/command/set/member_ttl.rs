@@ -2,8 +2,10 @@
 //! members of sets, hashes and sorted sets.
 
 use super::{BASE, GROW_FAST, READ_FAST, READS, UPDATES, WRITE_FAST, reply_count};
+use crate::shared::time_unit::TimeOption;
 use crate::shared::time_unit::{TimeUnit, invalid_expire_time};
 use crate::table::Command;
+use crate::table::class::{ClassRule, update_if_past};
 use crate::{Call, CommandError, shared::member_deadline};
 
 pub(crate) const FIELDTTL: Command = Command {
@@ -20,6 +22,7 @@ pub(crate) const FIELDTTL: Command = Command {
 
 pub(crate) const FIELDEXPIRE: Command = Command {
     name: "fieldexpire",
+    class: ClassRule::HEARTBEAT,
     arity: -4,
     flags: GROW_FAST,
     summary: "Makes members of a set, hash or sorted set expire after a number of seconds.",
@@ -31,6 +34,8 @@ pub(crate) const FIELDEXPIRE: Command = Command {
 
 pub(crate) const EXPIREMEMBER: Command = Command {
     name: "expiremember",
+    class: ClassRule::HEARTBEAT
+        .unless(|it, now_ms| update_if_past(TimeOption::PX, it.get(3), now_ms)),
     arity: -4,
     summary: "Makes a member of a set, hash or sorted set expire after a number of seconds or \
               milliseconds.",
@@ -41,6 +46,8 @@ pub(crate) const EXPIREMEMBER: Command = Command {
 
 pub(crate) const EXPIREMEMBERAT: Command = Command {
     name: "expirememberat",
+    class: ClassRule::HEARTBEAT
+        .unless(|it, now_ms| update_if_past(TimeOption::EXAT, it.get(3), now_ms)),
     summary: "Makes a member of a set, hash or sorted set expire at a Unix time in seconds.",
     syntax: "key member unix-time-seconds",
     run: expirememberat,
@@ -49,6 +56,8 @@ pub(crate) const EXPIREMEMBERAT: Command = Command {
 
 pub(crate) const PEXPIREMEMBERAT: Command = Command {
     name: "pexpirememberat",
+    class: ClassRule::HEARTBEAT
+        .unless(|it, now_ms| update_if_past(TimeOption::PXAT, it.get(3), now_ms)),
     summary: "Makes a member of a set, hash or sorted set expire at a Unix time in milliseconds.",
     syntax: "key member unix-time-milliseconds",
     run: pexpirememberat,

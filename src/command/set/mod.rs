@@ -18,6 +18,7 @@ use super::table::common::{
     ADDS, GROW, GROW_FAST, LOOKS, MOVES, POPS, READS, REMOVES, UPDATES, WRITE_FAST,
 };
 use super::table::{Command, CommandGroup, Flags, KeyPositions, KeySpec, Route};
+use crate::table::class::ClassRule;
 
 const READ_FAST: Flags = Flags::READONLY.or(Flags::FAST);
 
@@ -39,6 +40,7 @@ const BASE: Command = Command { group: CommandGroup::Set, ..Command::routed(Rout
 pub(crate) const ROWS: &[Command] = &[
     Command {
         name: "sadd",
+        class: ClassRule::HEARTBEAT,
         arity: -3,
         flags: GROW_FAST,
         keys: ADDS,
@@ -52,6 +54,7 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "srem",
+        class: ClassRule::UPDATE,
         arity: -3,
         flags: WRITE_FAST,
         keys: REMOVES,

@@ -7,6 +7,7 @@ use crate::shared::direct::{DirectCall, DirectEffect, valid};
 use crate::shared::member_deadline::deadline_of;
 use crate::shared::time_unit::{TimeOption, TimeUnit};
 use crate::table::Command;
+use crate::table::class::{Class, ClassRule};
 use crate::{Args, Call, CommandError, shared::member_deadline};
 use headcount_base::number::parse_i64;
 use headcount_store::{AccessError, EventClasses, MemberDeadline, Missing, Mode, SetEdit};
@@ -14,6 +15,7 @@ use smallvec::SmallVec;
 
 pub(crate) const SADDEX: Command = Command {
     name: "saddex",
+    class: ClassRule::HEARTBEAT.unless(class_by_options),
     arity: -4,
     flags: GROW_FAST,
     keys: ADDS,
@@ -39,6 +41,21 @@ const NO_TIME: CommandError = CommandError::fixed("ERR missing expire time");
 
 fn saddex(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     if has_options(call.args) { add_as_redis(call) } else { add_as_dragonfly(call) }
+}
+
+/// Returns the class of a request in Redis's form, if it has a condition or a deadline that has passed.
+fn class_by_options(args: Args<'_>, now_ms: u64) -> Option<Class> {
+    // Dragonfly's form has neither, and most heartbeats have that form.
+    if args.get(2).and_then(parse_i64).is_some() || !has_options(args) {
+        return None;
+    }
+    match SaddexOptions::parse(args, now_ms).ok()? {
+        SaddexOptions { must_exist: Some(_), .. } => Some(Class::Decision),
+        SaddexOptions { deadline: MemberDeadline::Set(Some(at_ms)), .. } if at_ms <= now_ms => {
+            Some(Class::Update)
+        }
+        _ => None,
+    }
 }
 
 /// Runs a heartbeat on a set that exists: a request of either form that only sets a deadline in the

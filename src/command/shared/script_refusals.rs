@@ -13,8 +13,8 @@ pub(crate) const ARITY: &str = "ERR Wrong number of args calling Redis command f
 pub(crate) const NOT_ALLOWED: &str = "ERR This Redis command is not allowed from script";
 pub(crate) const NOT_LOCAL: &str =
     "ERR Script attempted to access a non local key in a cluster node";
-pub(crate) const NOT_ON_PRIMARY: &str = "ERR Script attempted to access a key of primary-prefix, \
-     but does not run on the primary. Declare such a key in KEYS";
+pub(crate) const NOT_ON_PRIMARY: &str = "ERR Script attempted to access a key that needs the \
+     primary, but does not run there. Declare such a key in KEYS";
 pub(crate) const READ_ONLY: &str = "ERR Write commands are not allowed from read-only scripts.";
 
 pub(crate) const NO_SCRIPT: CommandError =

@@ -3,6 +3,7 @@
 use super::reply::reply_count;
 use crate::shared::races::has_several_writers;
 use crate::shared::recording::record_score;
+use crate::table::class::Class;
 use crate::{Args, Call, CommandError};
 use headcount_base::double::parse_f64;
 use headcount_store::{EventClasses, Missing, ScoreRule, SortedEdit};
@@ -35,6 +36,18 @@ struct Put {
     score: f64,
     is_new: bool,
     is_changed: bool,
+}
+
+/// Returns the class of ZADD, if its options change it. GT and LT do not, because nodes can merge
+/// them.
+pub(super) fn class_by_options(request: Args<'_>) -> Option<Class> {
+    match ZaddOptions::parse(request.from(2), ZaddOptions::default()).ok()?.0 {
+        ZaddOptions { only_new: true, .. } | ZaddOptions { only_known: true, .. } => {
+            Some(Class::Decision)
+        }
+        ZaddOptions { increment: true, greater: false, less: false, .. } => Some(Class::Count),
+        ZaddOptions { increment, .. } => increment.then_some(Class::Decision),
+    }
 }
 
 pub(super) fn zadd(call: &mut Call<'_, '_>) -> Result<(), CommandError> {

@@ -19,6 +19,7 @@ use super::table::common::{
     READS_AND_UPDATES, REMOVES, SECOND, UPDATES, WRITE_FAST,
 };
 use super::table::{Command, CommandGroup, Flags, KeyPositions, KeySpec, Route};
+use crate::table::class::ClassRule;
 use headcount_store::ScoreEnd;
 
 const READ: Flags = Flags::READONLY;
@@ -44,6 +45,7 @@ const BASE: Command = Command { group: CommandGroup::SortedSet, ..Command::route
 pub(crate) const ROWS: &[Command] = &[
     Command {
         name: "zadd",
+        class: ClassRule::OVERWRITE.unless(|it, _| add::class_by_options(it)),
         arity: -4,
         flags: GROW_FAST,
         keys: UPDATES,
@@ -56,6 +58,7 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "zincrby",
+        class: ClassRule::COUNT,
         arity: 4,
         flags: GROW_FAST,
         keys: READS_AND_UPDATES,
@@ -68,6 +71,7 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "zrem",
+        class: ClassRule::UPDATE,
         arity: -3,
         flags: WRITE_FAST,
         keys: REMOVES,

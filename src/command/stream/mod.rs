@@ -23,6 +23,7 @@ pub(crate) use xread::serve;
 use super::Call;
 use super::table::common::{GROW, GROW_FAST, LOOKS, READS, REMOVES, SECOND, UPDATES, WRITE_FAST};
 use super::table::{Command, CommandGroup, Flags, KeyPositions, KeySpec, Route, help};
+use crate::table::class::ClassRule;
 use headcount_store::{EventClasses, KeyRef};
 
 const READ: Flags = Flags::READONLY;
@@ -97,6 +98,7 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "xread",
+        class: ClassRule::DECISION,
         arity: -4,
         flags: READ.or(WAIT),
         keys: &[KeySpec { place: KeyPositions::Streams { first: 1 }, access: &["RO", "access"] }],
@@ -124,6 +126,7 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "xdel",
+        class: ClassRule::UPDATE,
         arity: -3,
         flags: WRITE_FAST,
         keys: REMOVES,
@@ -161,6 +164,7 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "xtrim",
+        class: ClassRule::UPDATE,
         arity: -4,
         flags: Flags::WRITE,
         keys: REMOVES,

@@ -8,6 +8,7 @@ use crate::blocking::wait;
 use crate::{Args, Call, CommandError};
 use headcount_base::Name;
 use headcount_base::number::parse_i64;
+use headcount_config::KeyLevel;
 use headcount_crdt::StreamEntry;
 use headcount_node::Node;
 use headcount_resp::{Protocol, ReplyWriter};
@@ -143,7 +144,7 @@ fn begin_stream(reply: &mut ReplyWriter<'_>, name: &[u8]) {
 /// Whether XREAD follows the order of ids, as in Redis, instead of that of arrival. The order of
 /// arrival differs between nodes, and a client does not notice when its primary changes.
 fn goes_by_id(node: &Node, key: KeyRef<'_>) -> bool {
-    node.config().is_on_primary(key.name)
+    node.level_of(key.name) != KeyLevel::Local
 }
 
 /// Calls `visit` with up to `count` entries that follow the last one that the client has seen, if

@@ -1,10 +1,11 @@
 //! MGET, MSET, MSETNX and MSETEX.
 
 use super::condition::SetCondition;
-use super::set::{SetOptions, update, write};
+use super::set::{SetOptions, overwrite, update};
+use crate::table::class::{Class, decision_if_any};
 use crate::{Args, Call, CommandError};
 use headcount_base::number::parse_i64;
-use headcount_store::{AccessError, Deadline, EventClasses};
+use headcount_store::{AccessError, Deadline};
 
 const INVALID_COUNT: CommandError = CommandError::fixed("ERR invalid numkeys value");
 const TOO_FEW_PAIRS: CommandError = CommandError::fixed("ERR wrong number of key-value pairs");
@@ -65,11 +66,16 @@ pub(super) fn msetex(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         let key = call.key(index);
         match options.condition.needs_key() {
             true => update(call, key, index + 1, deadline),
-            false => write(call.keys, key, &call.args[index + 1], deadline),
+            false => overwrite(call, key, index + 1, deadline),
         }
     }
     call.reply.integer(1);
     Ok(())
+}
+
+/// Returns the class of a decision if MSETEX has a condition.
+pub(super) fn class_of_msetex(args: Args<'_>) -> Option<Class> {
+    decision_if_any(args.from(2 + counted_pairs(args).ok()?.len()), &["nx", "xx"])
 }
 
 /// Returns the keys and values of MSETEX, whose number is the first argument.
@@ -94,7 +100,6 @@ fn key_indices(call: &Call<'_, '_>) -> impl Iterator<Item = usize> + use<> {
 fn set_all(call: &mut Call<'_, '_>) {
     for index in key_indices(call) {
         let key = call.key(index);
-        call.keys.set_string(key, &call.args[index + 1], Deadline::Clear);
-        call.keys.notify(EventClasses::STRING, "set", key);
+        overwrite(call, key, index + 1, Deadline::Clear);
     }
 }

@@ -17,6 +17,7 @@ mod value;
 use super::shared::time_unit::TimeOption;
 use super::table::common::{ADDS, LOOKS, POPS, READS, READS_AND_UPDATES, UPDATES};
 use super::table::{Command, CommandGroup, Flags, KeyPositions, KeySpec, Route, Split};
+use crate::table::class::{Class, ClassRule, decision_if_any, of_read_with_deadline};
 use headcount_store::Mode;
 
 const READ_TWO: &[KeySpec] = &[over(1, 2, &["RO", "access"])];
@@ -57,6 +58,7 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "decr",
+        class: ClassRule::COUNT,
         arity: 2,
         flags: Flags::WRITE.or(Flags::DENYOOM).or(Flags::FAST).or(Flags::SHARED_FIRST),
         keys: READS_AND_UPDATES,
@@ -70,6 +72,7 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "decrby",
+        class: ClassRule::COUNT,
         arity: 3,
         flags: Flags::WRITE.or(Flags::DENYOOM).or(Flags::FAST).or(Flags::SHARED_FIRST),
         keys: READS_AND_UPDATES,
@@ -83,6 +86,7 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "delex",
+        class: ClassRule::UPDATE.unless(|it, _| (it.len() > 2).then_some(Class::Decision)),
         arity: -2,
         flags: Flags::WRITE.or(Flags::FAST),
         keys: DELETED_IF,
@@ -148,6 +152,7 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "getex",
+        class: ClassRule::HEARTBEAT.unless(of_read_with_deadline),
         direct: Some(direct::getex),
         direct_mode: Mode::Exclusive,
         arity: -2,
@@ -186,6 +191,7 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "incr",
+        class: ClassRule::COUNT,
         arity: 2,
         flags: Flags::WRITE.or(Flags::DENYOOM).or(Flags::FAST).or(Flags::SHARED_FIRST),
         keys: READS_AND_UPDATES,
@@ -199,6 +205,7 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "incrby",
+        class: ClassRule::COUNT,
         arity: 3,
         flags: Flags::WRITE.or(Flags::DENYOOM).or(Flags::FAST).or(Flags::SHARED_FIRST),
         keys: READS_AND_UPDATES,
@@ -212,6 +219,7 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "incrbyfloat",
+        class: ClassRule::COUNT,
         arity: 3,
         flags: Flags::WRITE.or(Flags::DENYOOM).or(Flags::FAST),
         keys: READS_AND_UPDATES,
@@ -223,6 +231,7 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "increx",
+        class: ClassRule::COUNT.unless(|it, _| decision_if_any(it.from(2), &["lbound", "ubound"])),
         arity: -2,
         flags: Flags::WRITE.or(Flags::DENYOOM).or(Flags::FAST),
         keys: READS_AND_UPDATES,
@@ -266,6 +275,7 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "mset",
+        class: ClassRule::OVERWRITE,
         arity: -3,
         flags: Flags::WRITE.or(Flags::DENYOOM),
         keys: OVERWRITTEN_PAIRS,
@@ -281,6 +291,7 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "msetex",
+        class: ClassRule::OVERWRITE.unless(|it, _| many::class_of_msetex(it)),
         arity: -4,
         flags: Flags::WRITE.or(Flags::DENYOOM).or(Flags::MOVABLEKEYS),
         keys: OVERWRITTEN_COUNTED,
@@ -308,6 +319,7 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "psetex",
+        class: ClassRule::OVERWRITE,
         arity: 4,
         flags: Flags::WRITE.or(Flags::DENYOOM),
         keys: OVERWRITTEN,
@@ -319,6 +331,7 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "set",
+        class: ClassRule::OVERWRITE.unless(|it, _| set::class_by_options(it.from(3))),
         direct: Some(direct::set),
         direct_mode: Mode::Exclusive,
         arity: -3,
@@ -337,6 +350,7 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "setex",
+        class: ClassRule::OVERWRITE,
         arity: 4,
         flags: Flags::WRITE.or(Flags::DENYOOM),
         keys: OVERWRITTEN,

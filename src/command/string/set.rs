@@ -3,9 +3,10 @@
 use super::condition::SetCondition;
 use super::expiry_options::{ExpiryOptions, deadline_ms};
 use super::value::reply_string;
-use crate::shared::races::has_several_writers;
+use crate::shared::races::{has_several_writers, keeps_origin};
 use crate::shared::time_unit::TimeOption;
 use crate::table::KeyAccess;
+use crate::table::class::{Class, decision_if_any};
 use crate::{Args, Call, CommandError};
 use headcount_paxos::comparison::Relation;
 use headcount_store::{Deadline, EventClasses, KeyRef, Keys};
@@ -66,6 +67,12 @@ pub(crate) fn access(request: Args<'_>) -> KeyAccess {
     if compares { &["RW", "update"] } else { &["OW", "update"] }
 }
 
+/// Returns the class of a decision if the options of SET need to see the key. XX does not, because
+/// nodes can merge it.
+pub(super) fn class_by_options(options: Args<'_>) -> Option<Class> {
+    decision_if_any(options, &["nx", "get", "ifeq", "ifne", "ifdeq", "ifdne"])
+}
+
 pub(super) fn set(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let options = SetOptions::parse(call.args.from(3))?;
     let deadline = options.expiry.deadline("set", call.now_ms())?;
@@ -82,7 +89,7 @@ pub(super) fn set(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         _ if !holds => {}
         SetCondition::IfMissing => write_missing(call.keys, key, &call.args[2], deadline),
         condition if condition.needs_key() => update(call, key, 2, deadline),
-        _ => write(call.keys, key, &call.args[2], deadline),
+        _ => overwrite(call, key, 2, deadline),
     }
     match (options.get, holds) {
         (true, _) => {}
@@ -101,6 +108,14 @@ pub(super) fn write(keys: &mut Keys<'_>, key: KeyRef, value: &[u8], deadline: De
     }
     keys.set_string(key, value, deadline);
     notify_set(keys, key, deadline);
+}
+
+/// As [`write()`], for a SET without a condition. The value is the argument at `index`.
+pub(super) fn overwrite(call: &mut Call<'_, '_>, key: KeyRef, index: usize, deadline: Deadline) {
+    match keeps_origin(call, key) {
+        true => update(call, key, index, deadline),
+        false => write(call.keys, key, &call.args[index], deadline),
+    }
 }
 
 /// As [`write()`], for a key that has to exist. The value is the argument at `index`.
@@ -152,7 +167,7 @@ pub(super) fn set_expiring(
 ) -> Result<(), CommandError> {
     let at_ms = deadline_ms(time, &call.args[2], name, call.now_ms())?;
     let key = call.key(1);
-    write(call.keys, key, &call.args[3], Deadline::At(at_ms));
+    overwrite(call, key, 3, Deadline::At(at_ms));
     call.reply.ok();
     Ok(())
 }

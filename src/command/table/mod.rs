@@ -2,6 +2,7 @@
 //! it: dispatch, locking, COMMAND, COMMAND DOCS, ACL categories and docs/reference/commands.md.
 
 pub mod categories;
+pub(crate) mod class;
 pub(crate) mod common;
 pub(crate) mod help;
 pub mod key_range;
@@ -17,6 +18,7 @@ use super::call::CommandFn;
 use super::shared::direct::RunDirectly;
 use super::shared::linearizable_command::Translate;
 use super::{Args, CommandError};
+use class::ClassRule;
 use headcount_store::Mode;
 
 /// A command or subcommand.
@@ -36,6 +38,8 @@ pub struct Command {
     pub reach: Reach,
     /// Where requests are executed if several groups divide the keys.
     pub route: Route,
+    /// Where requests run within a group.
+    pub(crate) class: ClassRule,
     /// How requests name the script that they run, if the command runs scripts.
     pub script: Option<ScriptName>,
     /// Translates requests on linearizable keys. `None` if the command does not work on them.
@@ -82,6 +86,7 @@ impl Command {
             channels: None,
             reach: Reach::Keys,
             route,
+            class: ClassRule::BY_FLAGS,
             script: None,
             linearizable: None,
             group: CommandGroup::Generic,

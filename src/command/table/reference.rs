@@ -1,7 +1,8 @@
 //! Generates docs/reference/commands.md from the command table.
 
 use crate::registry::{self, CommandEntry};
-use crate::table::{CommandGroup, Flags, reference_links};
+use crate::table::class::Class;
+use crate::table::{Command, CommandGroup, Flags, reference_links};
 use std::fmt::Write;
 
 const HEAD: &str = "# Commands
@@ -11,7 +12,7 @@ const HEAD: &str = "# Commands
 Commands of Redis have its options, replies and error texts, with [these differences](differences.md), and are
 [documented there](https://redis.io/docs/latest/commands/). `since` is the version of Redis that introduced a command, or the
 version of Valkey or Headcount if Redis does not have it. `COMMAND DOCS` returns this page's content, with the synopsis as a
-tree of arguments.
+tree of arguments. In a cluster, the [class](../concepts/levels.md) of a command decides which node runs it.
 
 These commands are recent or missing in Redis, or have further forms here. The links lead to their replies and examples, in
 which `<…>` stands for what differs each time:
@@ -91,6 +92,7 @@ fn section(entry: &CommandEntry) -> String {
     if !flags.is_empty() {
         facts.push(flags);
     }
+    facts.extend(shown_class(command));
     // Writing to a `String` cannot fail.
     let _ = writeln!(text, "*{}*", facts.join(" · ").replace('*', "\\*"));
     if let Some(link) = reference_links::examples(&entry.full_name) {
@@ -105,6 +107,18 @@ fn shown_name(entry: &CommandEntry) -> String {
 
 fn sentence(text: &str) -> String {
     format!("{}.", text.trim_end_matches('.'))
+}
+
+/// Returns the class of a command that uses keys.
+fn shown_class(command: &Command) -> Option<String> {
+    let class = match command.usual_class() {
+        Class::Count => "count",
+        Class::Read => "read",
+        Class::Update => "update",
+        Class::Decision => "decision",
+    };
+    let varies = if command.has_several_classes() { ", or another by its arguments" } else { "" };
+    (!command.keys.is_empty()).then(|| format!("class: {class}{varies}"))
 }
 
 fn shown_flags(flags: Flags) -> String {

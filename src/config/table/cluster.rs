@@ -11,7 +11,7 @@ use crate::cluster::{
     show_node_id,
 };
 use crate::number::Unit;
-use crate::primary::PRIMARY_PREFIX;
+use crate::primary::{LOCAL_PREFIX, PRIMARY_PREFIX};
 use crate::sentinel::MASTER_NAME;
 
 pub(crate) const CLUSTER: DirectiveSection = DirectiveSection {
@@ -71,8 +71,8 @@ cluster-announce-tls-port, unless that is set.",
             AtStart,
             yes_no!(cluster_member.redirects),
             "Whether this node sends clients to the group that has their keys, as a node of Redis Cluster does (MOVED).
-Only cluster clients understand that. With `no`, the node forwards their commands. It needs a
-cluster-port.",
+Only cluster clients understand that. With `no`, the node forwards their commands. `yes` needs a
+cluster-port, and turns single-server-view off on this node.",
         ),
         Directive::new(
             "cluster-fold-writers",
@@ -178,6 +178,16 @@ A peer that lags further behind is brought up to date by comparing the data inst
 towards maxmemory, and take at most half of what is left of it, or a sixteenth of it.",
         ),
         Directive::new(
+            "local-prefix",
+            AtRunTime,
+            ValueKind::Words(LOCAL_PREFIX),
+            "All commands on keys whose names start with this prefix run on the client's node; * for all keys.
+These commands wait for no other node, and work without a majority. But two nodes can then hand out
+the same lock or job, and a read can miss a write on another node. If a key also has a
+primary-prefix, the longer prefix decides. All nodes need the same prefixes, which are written as
+those of primary-prefix.",
+        ),
+        Directive::new(
             "min-replicas-max-lag",
             AtRunTime,
             number!(one_address.rules.min_replicas_max_lag_s, Plain, 0..=INT_MAX),
@@ -204,8 +214,8 @@ A group of which all nodes are absent keeps them until CLUSTER FORGET removes th
             "primary-prefix",
             AtRunTime,
             ValueKind::Words(PRIMARY_PREFIX),
-            "Commands on keys whose names start with this prefix run on the primary of their group; * for all keys.
-Queues, locks and sessions then work as on one Redis, whichever nodes the clients use. The line may
+            "Counts and reads of keys whose names start with this prefix run on the primary, too; * for all keys.
+The reply of INCR is then an id, and a limit is exact. These keys need a majority. The line may
 be repeated; `\"\"` clears the prefixes of earlier lines. All nodes need the same prefixes. Prefixes
 are separated by blanks, and are not patterns. One cannot contain any of `# , ; * ' \\`, begin with
 `-`, `=`, `[`, `//`, `${` or `$(`, or end with `.conf`.",
@@ -215,9 +225,9 @@ are separated by blanks, and are not patterns. One cannot contain any of `# , ; 
             AtRunTime,
             yes_no!(one_address.rules.quorum),
             "Whether a primary replies only once a majority of its group has what the reply shows.
-There are then never two primaries, and a failover loses no acknowledged write. Nodes without a
-majority answer NOQUORUM for keys of primary-prefix, and go on serving all others. All nodes need the
-same value.",
+With `yes` there are never two primaries, and a node without a majority answers NOQUORUM to decisions,
+such as SET NX, pops and scripts. With `no`, each side of a partition has a primary, so a lock can have
+two holders. All nodes need the same value.",
         ),
         Directive::new(
             "replica-priority",
@@ -249,7 +259,8 @@ be repeated; `\"\"` clears the names of earlier lines.",
             yes_no!(one_address.single_server_view),
             "Whether Pub/Sub, notifications, client-side caching, the script cache, DBSIZE, KEYS, SCAN and RANDOMKEY cover the cluster.
 This is for clients that know of one server only, as behind a load balancer. Cluster clients add up
-the replies of the nodes themselves, and need `no`. All nodes need the same value.",
+the replies of the nodes themselves, so `cluster-enabled yes` turns the view off. All nodes need the
+same value.",
         ),
     ],
 };

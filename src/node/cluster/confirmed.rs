@@ -4,6 +4,7 @@
 //! [`DrainProgress`](headcount_replication::DrainProgress).
 
 use crate::{Disk, Node};
+use headcount_config::KeyLevel;
 use headcount_replication::Copies;
 use std::future::pending;
 use std::sync::Arc;
@@ -32,11 +33,10 @@ impl Confirmation {
 }
 
 impl Node {
-    /// The number of the next drain, if `primary-quorum` covers any of these keys.
+    /// The number of the next drain, if a reply that shows one of these keys has to wait for a probe.
     pub fn quorum_ticket<'k>(&self, mut names: impl Iterator<Item = &'k [u8]>) -> Option<u64> {
-        let (cluster, config) = (self.cluster.as_ref()?, self.config());
-        (config.one_address.rules.quorum && names.any(|name| config.is_on_primary(name)))
-            .then(|| cluster.progress.ticket())
+        let cluster = self.cluster.as_ref().filter(|it| it.primary.holds_replies())?;
+        names.any(|name| self.level_of(name) != KeyLevel::Local).then(|| cluster.progress.ticket())
     }
 
     /// Number of peers or regions that have all writes up to `drain`; 0 for a node alone.

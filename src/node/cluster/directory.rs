@@ -33,6 +33,8 @@ pub struct Listings {
     followed: Option<NodeId>,
     /// Whether this node refuses the keys of its primary, listed for the same reason.
     lacks_quorum: bool,
+    /// Whether this node has stopped waiting for a primary, and runs reads and updates itself.
+    pub is_unserved: bool,
 }
 
 /// Another member of the cluster.
@@ -60,6 +62,8 @@ pub struct Preference {
     pub origin: Option<NodeId>,
     /// Whether a node of this region must not take the primary's place.
     pub wants_primary: bool,
+    /// Whether this node executes the first request itself if its primary does not answer (D6).
+    pub has_fallback: bool,
 }
 
 /// Whether requests are forwarded to a node.
@@ -183,8 +187,8 @@ impl PeerDirectory {
             return;
         }
         self.note_used();
-        let (roster, followed) =
-            (engine.leadership.roster(), engine.leadership.primary_role().followed());
+        let (roster, role) = (engine.leadership.roster(), engine.leadership.primary_role());
+        let (followed, is_unserved) = (role.followed(), role.is_unserved());
         let (owners_version, lacks_quorum) =
             (engine.handles().slot_table.owners().version, roster.lacks_quorum);
         self.listings.send_if_modified(|listings| {
@@ -198,8 +202,13 @@ impl PeerDirectory {
                 tunnel: peer.tunnel.clone(),
                 dials_through_tunnel: peer.dials_through_tunnel,
             });
-            let updated =
-                Listings { members: members.collect(), owners_version, followed, lacks_quorum };
+            let updated = Listings {
+                members: members.collect(),
+                owners_version,
+                followed,
+                lacks_quorum,
+                is_unserved,
+            };
             std::mem::replace(listings, updated) != *listings
         });
     }

@@ -7,7 +7,7 @@ pub(crate) mod cross_slot;
 pub(crate) mod directory;
 pub(crate) mod meetings;
 pub(crate) mod outcomes;
-mod posts;
+pub(crate) mod posts;
 pub(crate) mod role;
 pub(crate) mod sentinel;
 pub(crate) mod synced;
@@ -16,6 +16,7 @@ use crate::clock::{checked_ms, system_ms};
 use cross_slot::CrossSlotCommands;
 use directory::PeerDirectory;
 use headcount_base::{MonoMs, NodeId};
+use headcount_replication::forwarding::Class;
 use headcount_replication::{
     DrainProgress, GcRecord, HandingOver, HealthReport, Now, PrimaryRole, PrimaryRoute, Readiness,
     ReplicationEngine, SlotTable, Stalls, Status, SyncedCalls,
@@ -70,7 +71,7 @@ pub struct Cluster {
     pub collected: Arc<GcRecord>,
     /// Notified (all waiters) after peers have confirmed writes.
     pub confirmed: Notify,
-    /// Notified when more drains have an outcome under `primary-quorum`, and the last of these.
+    /// Notified when [`PrimaryRole::progress`] has changed, and its value then.
     decided: (Notify, AtomicU64),
     /// Notified when another thread has given the engine something to do, so that a tick is due.
     pub wake: Notify,
@@ -271,21 +272,22 @@ impl Cluster {
         self.primary.serves(self.mono_ms())
     }
 
-    /// See [`PrimaryRole::route`].
-    pub fn primary_route(&self, followers_min: usize) -> PrimaryRoute {
-        self.primary.route(followers_min, self.mono_ms())
+    /// What becomes of a request of a class now, if it needs no followers.
+    pub fn primary_route(&self, class: Class) -> PrimaryRoute {
+        self.primary.route(class, 0, self.mono_ms())
     }
 
     /// Wakes the clients that wait for peers. The peers' thread calls this.
     pub fn notify_confirmed(&self) {
         self.confirmed.notify_waiters();
-        let decided = self.primary.confirmations.decided();
+        let decided = self.primary.progress();
         if self.decided.1.swap(decided, Relaxed) != decided {
             self.decided.0.notify_waiters();
         }
     }
 
-    fn mono_ms(&self) -> MonoMs {
+    /// The current time on the engine's monotonic clock.
+    pub fn mono_ms(&self) -> MonoMs {
         MonoMs::new(u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX))
     }
 }

@@ -138,10 +138,10 @@ fn silent(facts: &Facts, _: &Rises) -> Option<Problem> {
     let stays_out = facts.cluster.as_ref()?.standoff.is_some();
     let away = Absent::of(facts, Absence::Silent).filter(|_| !stays_out)?;
     let title = format!("Cut off from {}", away.names());
-    let effect = match facts.config.one_address.rules.quorum {
+    let effect = match facts.config.one_address.rules.quorum && facts.levels.need_primary() {
         true => {
-            "Only a side with a majority serves the keys of primary-prefix. For all others, both \
-                 sides keep counting, and merge when they are connected again."
+            "Both sides keep counting, and merge when they are connected again. Only a side with a \
+             majority takes decisions, such as SET NX, pops and scripts."
         }
         false => "Both sides keep counting, and merge when they are connected again.",
     };

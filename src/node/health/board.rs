@@ -13,6 +13,7 @@ use super::{
 use crate::Node;
 use headcount_acl::Catalog;
 use headcount_base::UnixMs;
+use headcount_config::KeyLevels;
 use headcount_replication::{HealthReport, Remedy, WorstProblem};
 use headcount_system::free_disk_bytes;
 use parking_lot::Mutex;
@@ -47,8 +48,8 @@ struct BoardState {
     problems: Problems,
     /// The value of `maxmemory` at the last check.
     maxmemory_bytes: u64,
-    /// The value of `primary-prefix` at the last check, and when it has changed.
-    primary_prefixes: Option<Vec<Vec<u8>>>,
+    /// The levels of the keys at the last check, and when they have changed.
+    levels: Option<KeyLevels>,
     prefixes_changed_ms: UnixMs,
     user_digests: DigestCache,
     measured: Measured,
@@ -121,10 +122,9 @@ impl Board {
 }
 
 impl BoardState {
-    /// Returns when `primary-prefix` was last seen to change, or 0.
+    /// Returns when the level of any key was last seen to change, or 0.
     fn follow_prefixes(&mut self, facts: &Facts) -> UnixMs {
-        let prefixes = &facts.config.one_address.primary_prefixes;
-        if self.primary_prefixes.replace(prefixes.to_vec()).is_some_and(|last| last != **prefixes) {
+        if self.levels.replace(facts.levels.clone()).is_some_and(|last| last != facts.levels) {
             self.prefixes_changed_ms = facts.now_ms;
         }
         self.prefixes_changed_ms

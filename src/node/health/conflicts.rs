@@ -3,9 +3,10 @@
 use super::board::Check;
 use super::facts::Facts;
 use super::rises::Rises;
-use super::text::{prefix_words, some_of};
+use super::text::some_of;
 use super::{Problem, Severity};
 use headcount_base::UnixMs;
+use headcount_config::KeyLevel;
 use headcount_store::{ClaimKind, Conflict};
 use std::collections::BTreeSet;
 
@@ -17,8 +18,6 @@ const RECENT_MS: u64 = 600_000;
 const NAMESPACE_BYTES: usize = 20;
 /// Number of bytes that are shown of a key without a namespace.
 const SHOWN_BYTES: usize = 4;
-/// Number of prefixes up to which they are advised one by one.
-const ADVISED_PREFIXES: usize = 8;
 const DOCS: &str = "operate/monitoring.md#conflicts";
 
 fn recent(facts: &Facts) -> impl Iterator<Item = &Conflict> {
@@ -26,24 +25,21 @@ fn recent(facts: &Facts) -> impl Iterator<Item = &Conflict> {
 }
 
 fn has_primary(facts: &Facts, conflict: &Conflict) -> bool {
-    facts.config.one_address.primary_prefixes.iter().any(|prefix| conflict.claim.has_prefix(prefix))
+    facts.levels.of(&conflict.claim.key_head) != KeyLevel::Local
 }
 
 fn without_primary(facts: &Facts, _: &Rises) -> Option<Problem> {
     let conflicts: Vec<&Conflict> = recent(facts).filter(|it| !has_primary(facts, it)).collect();
     let since_ms = conflicts.first()?.noticed_ms;
-    let mut advised = prefixes(&conflicts);
-    let title = format!("Keys {} conflict between nodes and need primary-prefix", listed(&advised));
-    if advised.len() > ADVISED_PREFIXES || advised.contains(&b""[..]) {
-        advised = BTreeSet::from([Vec::new()]);
-    } else {
-        advised.extend(facts.config.one_address.primary_prefixes.iter().cloned());
-    }
+    let title = format!("Local keys {} conflict between nodes", listed(&prefixes(&conflicts)));
     Some(
         Problem::new(Severity::Warning, "conflicts", title)
             .effect(effect(&conflicts))
-            .advice("Add these keys to primary-prefix on all nodes, and in their configuration.")
-            .command(format!("CLUSTER EACH CONFIG SET primary-prefix {}", prefix_words(&advised)))
+            .advice(
+                "Take these keys out of local-prefix on all nodes. If a node still runs 0.5.0, \
+                 upgrade it.",
+            )
+            .command("CONFIG GET local-prefix")
             .docs(DOCS)
             .since(UnixMs::new(since_ms)),
     )
@@ -62,7 +58,7 @@ fn two_primaries(facts: &Facts, _: &Rises) -> Option<Problem> {
             .effect(effect(&conflicts))
             .advice(
                 "Look for a partition or failover in the logs, and check that all nodes have the \
-                 same primary-prefix. Locks that must hold even then need linearizable keys.",
+                 same prefixes. With primary-quorum yes, a group never has two primaries.",
             )
             .docs(DOCS)
             .since(UnixMs::new(since_ms)),
@@ -99,7 +95,7 @@ fn listed(prefixes: &BTreeSet<Vec<u8>>) -> String {
 }
 
 /// The part of a key's name that may be shown: its namespace, or else a few bytes. It is never the
-/// whole name, which may be a session id, and it is a valid word of `primary-prefix`.
+/// whole name, which may be a session id.
 fn shown_prefix(name: &[u8]) -> &[u8] {
     if name.starts_with(b"-") {
         return &[];

@@ -9,7 +9,7 @@ use crate::TokenStatistics;
 use crate::clock::wall_ms;
 use crate::{ConsensusStats, Node, ScriptKind};
 use headcount_base::{NodeId, UnixMs};
-use headcount_config::{Config, MaxmemoryPolicy};
+use headcount_config::{Config, KeyLevels, MaxmemoryPolicy};
 use headcount_net::Expiry;
 use headcount_replication::{
     HealthReport, KeyCounts, NodeStatistics, SharedSettings, Status, UserDigests,
@@ -95,6 +95,8 @@ pub(crate) struct Facts {
     pub(crate) now_ms: UnixMs,
     pub(crate) started_ms: UnixMs,
     pub(crate) config: Arc<Config>,
+    /// The levels of the keys that are in effect.
+    pub(crate) levels: KeyLevels,
     /// Whether clients get LOADING errors.
     pub(crate) is_loading: bool,
     /// Whether the node is new and has the data of no peer, and why it cannot join.
@@ -143,7 +145,7 @@ pub(crate) struct Facts {
     pub(crate) errors: BTreeMap<String, u64>,
     /// The latest conflicts with other nodes, the oldest first.
     pub(crate) conflicts: Vec<Conflict>,
-    /// When `primary-prefix` was last seen to change, or 0. The board fills this in.
+    /// When the level of any key was last seen to change, or 0. The board fills this in.
     pub(crate) prefixes_changed_ms: UnixMs,
     pub(crate) recording: RecordingStatus,
     /// The memory of events and history.
@@ -170,6 +172,7 @@ impl Facts {
         Facts {
             now_ms: wall_ms(),
             started_ms: node.started_ms,
+            levels: node.levels_in_effect(),
             is_loading: node.is_loading(),
             is_isolated: node.is_isolated(),
             join_refusal: node.join_refusal(),
@@ -271,6 +274,7 @@ impl Facts {
             now_ms: UnixMs::ZERO,
             started_ms: UnixMs::ZERO,
             config: Arc::default(),
+            levels: KeyLevels::default(),
             is_loading: false,
             is_isolated: false,
             join_refusal: None,
@@ -334,8 +338,8 @@ fn own_report(node: &Node, cluster: Option<&Status>, measured: &Measured) -> Hea
         relays: answering().filter_map(|peer| Some((peer.node, peer.relay?))).collect(),
         details: Some(details),
         settings: Some(SharedSettings {
-            primary_prefixes: config.one_address.primary_prefixes.to_vec(),
-            single_server_view: config.one_address.single_server_view,
+            primary_prefixes: config.one_address.levels.primary.to_vec(),
+            single_server_view: config.has_single_server_view(),
             users: measured.users.clone(),
             recording: changed_directives(&config),
         }),
@@ -360,5 +364,7 @@ fn events(
         (Event::RefusedClient, node.stats.totals().refused_connections),
         (Event::SlowDisk, delayed),
         (Event::NoQuorum, consensus.map_or(0, |stats| stats.counts.no_quorum)),
+        (Event::SlotsAsked, node.single_server.slots_asked.load(Relaxed)),
+        (Event::ClusterWideSum, node.single_server.sums_asked.load(Relaxed)),
     ]
 }

@@ -12,7 +12,7 @@ use headcount_replication::{GroupStatus, Status};
 
 /// Checks whose problems come before those of single nodes.
 pub(crate) const OUTAGES: &[Check] = &[data_lost, group_down];
-pub(crate) const CHECKS: &[Check] = &[single_copy, only_node, stalled_move];
+pub(crate) const CHECKS: &[Check] = &[single_copy, pair, only_node, stalled_move];
 
 /// Formats the names of groups, as in `group 'a'` or `the groups 'a', 'b'`.
 pub(super) fn named(groups: &[GroupStatus<'_>]) -> String {
@@ -119,6 +119,23 @@ fn second_copy(status: &Status, group: &str) -> String {
 }
 
 /// A cluster of one node has a single copy, too, but no more risk than a server without peers.
+fn pair(facts: &Facts, _: &Rises) -> Option<Problem> {
+    let needs_majority = facts.config.one_address.rules.quorum && facts.levels.need_primary();
+    let mut groups = facts.cluster.as_ref().filter(|_| needs_majority)?.groups();
+    let members = |name: &str| facts.members().filter(|member| member.group == name).count();
+    groups.retain(|group| group.slots > 0 && members(group.name) == 2);
+    let first = groups.first()?.name;
+    let title = format!("There are only two nodes in {}", named(&groups));
+    let problem = Problem::new(Severity::Warning, "group-of-two", title)
+        .effect(
+            "If one of the two fails, the other has no majority. It then counts, reads and \
+             updates, but refuses decisions, such as SET NX, pops and scripts.",
+        )
+        .advice(format!("Start a third node with `cluster-group {first}`."))
+        .docs("concepts/quorum.md");
+    Some(problem.after(RECONNECT_MS))
+}
+
 fn only_node(facts: &Facts, _: &Rises) -> Option<Problem> {
     let status = facts.cluster.as_ref().filter(|it| it.peers.is_empty() && !facts.is_isolated)?;
     let problem = Problem::new(Severity::Hint, "only-node", "The cluster has no other node")

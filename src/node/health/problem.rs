@@ -13,12 +13,12 @@ pub const PROBLEM_KINDS: &[&str] = &[
     "data-set-aside",
     "disk-nearly-full", "disk-slow", "disk-stuck", "events-unread", "events-wait", "evicting",
     "forgotten", "garbage-held", "group-down", "link-down", "link-one-way", "loading", "log-fails",
-    "group-in-one-region", "link-tunnelled", "majority-in-one-region", "region-missing",
+    "group-in-one-region", "group-of-two", "link-tunnelled", "majority-in-one-region", "region-missing",
     "machine-full", "memory-full", "memory-nearly-full", "memory-only", "move-stalled", "no-quorum",
     "only-node", "peer-away", "peer-lags", "peer-loading", "peer-refused", "peer-replaced",
     "peer-silent", "peer-stopped", "peer-troubled", "prefix-doubtful", "primary-conflicts",
     "primary-no-quorum", "recording-full", "settings-differ", "single-copy", "snapshot-fails",
-    "tokens-full", "tokens-nearly-full",
+    "tokens-full", "tokens-nearly-full", "view-mismatch",
     "users-differ", "views-differ", "voter-log-fails", "voters-differ", "voters-missing",
 ];
 

@@ -19,6 +19,10 @@ pub(crate) enum Event {
     SlowDisk,
     /// An operation on a linearizable key has found too few voters.
     NoQuorum,
+    /// A client has asked for the slots of the nodes, as cluster clients do.
+    SlotsAsked,
+    /// A client has asked for a sum that covers the cluster.
+    ClusterWideSum,
 }
 
 /// A series of events, in Unix milliseconds.

@@ -74,8 +74,8 @@ fn no_majority(facts: &Facts, _: &Rises) -> Option<Problem> {
         return Some(problem.docs("operate/upgrading.md"));
     }
     let effect = format!(
-        "This node refuses the keys of primary-prefix, and serves all others. It reaches {} of {} \
-         voters, and {} are needed.",
+        "This node counts, reads and updates. It refuses decisions, such as SET NX, pops and \
+         scripts, and the keys of primary-prefix. It reaches {} of {} voters, and {} are needed.",
         voters.iter().filter(is_reached).count(),
         voters.len(),
         voters.len() / 2 + 1

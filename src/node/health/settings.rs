@@ -1,10 +1,10 @@
 //! Nodes disagree on users or on directives, so what a client gets depends on the node that a load
-//! balancer has chosen. Or a prefix looks like a mistake.
+//! balancer has chosen. Or a directive looks like a mistake.
 
 use super::away::is_away;
 use super::board::Check;
 use super::facts::Facts;
-use super::rises::Rises;
+use super::rises::{Event, Rises};
 use super::text::{name, prefix_words, some_of};
 use super::{Problem, Severity};
 use headcount_config::Config;
@@ -12,24 +12,32 @@ use headcount_replication::{SharedSettings, UserDigest, UserDigests};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
-pub(crate) const CHECKS: &[Check] = &[directives, users, doubtful_prefixes];
+pub(crate) const CHECKS: &[Check] = &[directives, users, doubtful_prefixes, cluster_clients];
 
 /// Time that a change of all nodes has to show in their health reports.
 const AGREEMENT_MS: u64 = 3_000;
+/// Time for which the requests of a cluster client are reported as a problem.
+const RECENT_MS: u64 = 600_000;
 const DOCS: &str = "operate/monitoring.md#nodes-that-disagree";
 
-static NAMED_DEFAULTS: LazyLock<Vec<(&str, String)>> =
-    LazyLock::new(|| named_directives(&Config::default()).collect());
+/// The values that a health report leaves out. Reports of 0.5.0 leave out `primary-quorum no`.
+static UNREPORTED: LazyLock<Vec<(&str, String)>> = LazyLock::new(|| {
+    let mut config = Config::default();
+    config.one_address.rules.quorum = false;
+    named_directives(&config).collect()
+});
 
 /// The shared directives that health reports list by name.
 fn named_directives(config: &Config) -> impl Iterator<Item = (&'static str, String)> + use<> {
     let quorum = if config.one_address.rules.quorum { "yes" } else { "no" };
-    config.recording_directives().into_iter().chain([("primary-quorum", quorum.to_owned())])
+    let local = prefix_words(config.one_address.levels.local.iter()).trim_matches('"').to_owned();
+    let of_primary = [("primary-quorum", quorum.to_owned()), ("local-prefix", local)];
+    config.recording_directives().into_iter().chain(of_primary)
 }
 
-/// Those of them that do not have their defaults.
+/// Those of them that this node's health report lists.
 pub(super) fn changed_directives(config: &Config) -> BTreeMap<String, String> {
-    let changed = named_directives(config).filter(|it| !NAMED_DEFAULTS.contains(it));
+    let changed = named_directives(config).filter(|it| !UNREPORTED.contains(it));
     changed.map(|(name, value)| (name.to_owned(), value)).collect()
 }
 
@@ -37,7 +45,7 @@ pub(super) fn changed_directives(config: &Config) -> BTreeMap<String, String> {
 /// SET.
 fn shared_directives(settings: &SharedSettings) -> Vec<(&'static str, String)> {
     let single_server = if settings.single_server_view { "yes" } else { "no" };
-    let recording = NAMED_DEFAULTS.iter().map(|(name, default)| {
+    let recording = UNREPORTED.iter().map(|(name, default)| {
         (*name, format!("\"{}\"", settings.recording.get(*name).unwrap_or(default)))
     });
     let primary = ("primary-prefix", prefix_words(&settings.primary_prefixes));
@@ -165,4 +173,19 @@ fn doubtful_prefixes(facts: &Facts, _: &Rises) -> Option<Problem> {
         .command("CONFIG GET *-prefix")
         .docs("reference/configuration.md#mistakes-in-lists");
     Some(problem)
+}
+
+fn cluster_clients(facts: &Facts, rises: &Rises) -> Option<Problem> {
+    rises.recent(Event::SlotsAsked, RECENT_MS, facts.now_ms)?;
+    let sums = rises.recent(Event::ClusterWideSum, RECENT_MS, facts.now_ms)?;
+    let title = "Cluster clients seem to use a node with single-server-view";
+    let problem = Problem::new(Severity::Hint, "view-mismatch", title)
+        .effect(
+            "This node answers PUBSUB NUMSUB, DBSIZE, KEYS and SCAN for the whole cluster. A \
+             cluster client adds up the replies of the nodes, and so gets too much.",
+        )
+        .advice("If the clients are cluster clients, set cluster-enabled yes on all nodes.")
+        .docs("reference/cluster-clients.md")
+        .since(sums.first_ms);
+    facts.config.has_single_server_view().then_some(problem)
 }

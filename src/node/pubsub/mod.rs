@@ -6,6 +6,8 @@
 //! a thread that holds keys may publish.
 
 mod channels;
+mod delivery;
+mod held;
 mod message;
 pub(crate) mod notify;
 mod patterns;
@@ -15,11 +17,11 @@ mod subscriptions;
 pub use subscriptions::Space;
 pub(crate) use subscriptions::Subscriptions;
 
+use super::ClientHandle;
 use super::client_flag as flag;
-use super::{ClientHandle, Node};
 use channels::Channels;
 use headcount_config::BufferLimit;
-use headcount_replication::Post;
+use held::HeldMessages;
 use indexmap::IndexMap;
 use message::Encoded;
 use patterns::Patterns;
@@ -38,6 +40,7 @@ pub struct PubSub {
     patterns: Patterns,
     /// Number of clients that have any subscription.
     clients: AtomicUsize,
+    held: HeldMessages,
 }
 
 impl PubSub {
@@ -157,34 +160,6 @@ fn deliver(subscribers: &Subscribers, message: &mut Encoded<'_>, limit: BufferLi
         client.push_within(message.of(client.protocol()), limit);
     }
     subscribers.len()
-}
-
-impl Node {
-    /// Publishes a message on this node and its peers, and returns the number of subscribers on
-    /// this node, or on all nodes of the single-server view. Delivery to peers is best effort.
-    pub fn publish(&self, space: Space, channel: &[u8], payload: &[u8]) -> usize {
-        if let Some(cluster) = &self.cluster {
-            let post = Post { is_sharded: space == Space::ShardChannels, channel, payload };
-            if self.single_server.is_on() {
-                let remote = self.publish_to_cluster(post);
-                return remote.saturating_add(self.publish_here(space, channel, payload));
-            }
-            cluster.posts.push(post);
-        }
-        self.publish_here(space, channel, payload)
-    }
-
-    /// Publishes a message on this node only, and returns the number of subscribers.
-    pub fn publish_here(&self, space: Space, channel: &[u8], payload: &[u8]) -> usize {
-        if !self.pubsub.any() {
-            return 0;
-        }
-        let limit = self.config().client_output_buffer_limit.pubsub;
-        match space {
-            Space::ShardChannels => self.pubsub.publish_to_shard(channel, payload, limit),
-            _ => self.pubsub.publish(channel, payload, limit),
-        }
-    }
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! Delivers events of keys to clients: as keyspace notifications, and as invalidations for
 //! client-side caching.
 
+use super::delivery::{Delivery, Topic};
 use crate::{ConfigCell, PubSub, SingleServerView, Tracking};
 use headcount_base::derived_key::Derived;
 use headcount_config::EventClasses;
@@ -16,23 +17,30 @@ pub(crate) struct Notifier {
     pub(crate) single_server: Arc<SingleServerView>,
 }
 
+impl Notifier {
+    fn publish(&self, channel: &[u8], payload: &[u8]) {
+        let Notifier { config, pubsub, single_server, .. } = self;
+        let to = Delivery { config, pubsub, single_server, cluster: None };
+        if !pubsub.held.hold(to, Topic::Event, channel, payload) {
+            to.deliver(Topic::Event, channel, payload);
+        }
+    }
+}
+
 impl Observer for Notifier {
     fn event(&self, _class: EventClasses, event: &'static str, db: u16, key: &[u8]) {
         if !self.pubsub.any() && !self.single_server.has_subscribers() {
             return;
         }
-        let config = self.config.get();
-        let (channels, limit) =
-            (config.notify_keyspace_events, config.client_output_buffer_limit.pubsub);
+        let channels = self.config.get().notify_keyspace_events;
         if channels.has(EventClasses::KEYSPACE) {
-            let channel = [format!("__keyspace@{db}__:").as_bytes(), key].concat();
-            self.pubsub.publish(&channel, event.as_bytes(), limit);
-            self.single_server.publish_event(&channel, event.as_bytes());
+            self.publish(
+                &[format!("__keyspace@{db}__:").as_bytes(), key].concat(),
+                event.as_bytes(),
+            );
         }
         if channels.has(EventClasses::KEYEVENT) {
-            let channel = format!("__keyevent@{db}__:{event}");
-            self.pubsub.publish(channel.as_bytes(), key, limit);
-            self.single_server.publish_event(channel.as_bytes(), key);
+            self.publish(format!("__keyevent@{db}__:{event}").as_bytes(), key);
         }
     }
 

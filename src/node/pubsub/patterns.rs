@@ -48,6 +48,14 @@ impl Patterns {
         self.by_pattern.read().get(pattern).map_or(0, Subscribers::len)
     }
 
+    /// The number of messages that [`Patterns::publish`] would send.
+    pub(crate) fn receivers(&self, channel: &[u8]) -> usize {
+        let patterns = self.by_pattern.read();
+        let matching =
+            patterns.iter().filter(|(pattern, _)| glob::matches(pattern, channel, false));
+        matching.map(|(_, subscribers)| subscribers.len()).sum()
+    }
+
     /// Sends a message to clients with a pattern that matches `channel`, and returns the number of
     /// messages. As in Redis, a client with several matching patterns receives it several times.
     pub(crate) fn publish(&self, channel: &[u8], payload: &[u8], limit: BufferLimit) -> usize {

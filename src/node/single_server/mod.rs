@@ -21,13 +21,13 @@ pub use receipts::Receipts;
 use client_ids::ClientIds;
 use gaps::Gaps;
 use headcount_base::{NodeId, UnixMs};
-use headcount_replication::{Roster, SingleServerMessage, SlotMap, SlotTable};
+use headcount_replication::{PrimaryRole, Roster, SingleServerMessage, SlotMap, SlotTable};
 use member::Member;
 use parking_lot::Mutex;
 use primaries::Placement;
 use std::collections::BTreeMap;
-use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, OnceLock};
 use tokio::sync::Notify;
 
@@ -46,6 +46,13 @@ pub struct SingleServerView {
     /// Set when the view is first turned on.
     ids: OnceLock<ClientIds>,
     slot_table: OnceLock<Arc<SlotTable>>,
+    /// How often clients have asked for the slots of the nodes, as cluster clients do.
+    pub(crate) slots_asked: AtomicU64,
+    /// How often clients have asked for a result that covers the cluster, and that a cluster client
+    /// would add up over the nodes.
+    pub(crate) sums_asked: AtomicU64,
+    /// Set on every node of a cluster, even if its view is off.
+    role: OnceLock<Arc<PrimaryRole>>,
     /// When CONFIG SET has last set `notify-keyspace-events` on any node (Unix ms), and to what.
     event_setting: Mutex<Option<(UnixMs, u32)>>,
     /// The slot table's map at the last tick.
@@ -67,6 +74,16 @@ struct State {
 }
 
 impl SingleServerView {
+    /// Records that a client has asked for the slots of the nodes, for the problem `view-mismatch`.
+    pub fn note_slots_asked(&self) {
+        self.slots_asked.fetch_add(1, Relaxed);
+    }
+
+    /// Records that a client has asked for a sum that covers the cluster, for the same problem.
+    pub fn note_sum_asked(&self) {
+        self.sums_asked.fetch_add(u64::from(self.is_on()), Relaxed);
+    }
+
     /// Whether `single-server-view` is set on a node that can have peers.
     #[inline]
     pub fn is_on(&self) -> bool {

@@ -56,13 +56,13 @@ impl Node {
         let (Some(cluster), single_server) = (&self.cluster, &self.single_server) else { return };
         let _changing = single_server.changing.lock();
         let config = self.config();
-        let is_on = config.one_address.single_server_view;
+        single_server.role.get_or_init(|| cluster.primary.clone());
+        let is_on = config.has_single_server_view();
         if is_on {
             single_server.ids.get_or_init(|| ClientIds::begin(&self.clients));
             single_server.slot_table.get_or_init(|| cluster.slot_table.clone());
         }
-        config.one_address.primary_prefixes[..]
-            .clone_into(&mut single_server.state.lock().primary_prefixes);
+        single_server.state.lock().primary_prefixes = config.one_address.levels.primary.to_vec();
         if single_server.is_on.swap(is_on, Relaxed) != is_on {
             single_server.state.lock().gaps = Gaps::default();
             for peer in single_server.peers(|_| true) {

@@ -48,8 +48,12 @@ impl State {
 
 impl SingleServerView {
     /// Whether this node publishes the events of a key's expiry. While a slot moves, two groups
-    /// have its keys.
+    /// have its keys. A node without a majority publishes none, because the other nodes may have
+    /// renewed the key.
     pub(crate) fn reports_expiry(&self, key: &[u8]) -> bool {
+        if self.role.get().is_some_and(|role| role.is_in_minority()) {
+            return false;
+        }
         let Some(table) = self.slot_table.get().filter(|_| self.is_on()) else { return true };
         !self.state.lock().is_follower && table.answers(key_slot(key), Sender::Client)
     }

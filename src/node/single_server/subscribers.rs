@@ -2,6 +2,7 @@
 
 use super::member::Member;
 use super::{SingleServerView, State};
+use crate::cluster::posts::Posts;
 use crate::{Node, Space};
 use headcount_base::glob;
 use headcount_replication::Post;
@@ -73,15 +74,18 @@ impl SingleServerView {
             }
         }
     }
-}
 
-impl Node {
+    /// The number of a message's subscribers on the peers.
+    pub(crate) fn receivers(&self, post: Post<'_>) -> usize {
+        let state = self.state.lock();
+        state.subscriber_counts().fold(0, |sum, it| sum.saturating_add(it.receivers(post)))
+    }
+
     /// Sends a message to the peers that have subscribers for it, and returns the number of these
     /// subscribers. A peer whose subscriptions are unknown gets every message.
-    pub(crate) fn publish_to_cluster(&self, post: Post<'_>) -> usize {
-        let Some(cluster) = &self.cluster else { return 0 };
+    pub(crate) fn publish(&self, post: Post<'_>, posts: &Posts) -> usize {
         let mut total = 0_usize;
-        let mut state = self.single_server.state.lock();
+        let mut state = self.state.lock();
         state.gaps.note_published(post.channel);
         for member in state.members.values_mut() {
             let receivers = member.pairing.subscribers.receivers(post);
@@ -90,14 +94,16 @@ impl Node {
             }
             if member.post(post) {
                 total = total.saturating_add(receivers);
-                cluster.posts.sent.fetch_add(1, Relaxed);
+                posts.sent.fetch_add(1, Relaxed);
             } else {
-                cluster.posts.dropped.fetch_add(1, Relaxed);
+                posts.dropped.fetch_add(1, Relaxed);
             }
         }
         total
     }
+}
 
+impl Node {
     /// The names in `space` that have subscribers, on any node of the view.
     pub fn subscribed_names(&self, space: Space) -> Vec<Arc<[u8]>> {
         let own = self.pubsub.names(space);

@@ -104,7 +104,12 @@ impl ReplicationEngine {
         let affected = match frame.kind {
             KIND_BATCH => {
                 self.receive_batch(keyspace, sender, frame, now)?;
-                Affected::Sender
+                // A probe may have waited for this batch, which has the counts of a third node.
+                let effects = self.leadership.confirm_probes(facts!(self), now);
+                let affected =
+                    if effects.0.is_empty() { Affected::Sender } else { Affected::AllPeers };
+                self.carry_out(effects);
+                affected
             }
             KIND_STATES => {
                 self.receive_states(keyspace, node, payload, now)?;

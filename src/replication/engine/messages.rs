@@ -5,7 +5,7 @@ use crate::caller::{Affected, Now};
 use crate::effects::Effects;
 use crate::wire::message::{ControlMessage, SyncReply, VersionReport};
 use crate::wire::{MemberState, Packet, QuorumMessage, Service};
-use headcount_base::NodeId;
+use headcount_base::{NodeId, is_planted};
 use headcount_store::Keyspace;
 
 impl ReplicationEngine {
@@ -174,10 +174,22 @@ impl ReplicationEngine {
             matches!(packet, SlotMap(_) | DiskRequest(()) | Recorder(_) | Detector(_));
         let is_for_primary = matches!(packet, Quorum(_));
         let is_confirmation = matches!(packet, Quorum(QuorumMessage::Confirm { .. }));
+        let last_batch = self.logs.last_batch();
+        // The confirmation of a probe follows all counts that this node has answered so far (D1).
+        if matches!(packet, Quorum(QuorumMessage::Probe(_)))
+            && self.leadership.has_keys_by_class()
+            && !is_planted!(ConfirmedBeforeDrain)
+        {
+            self.drain(keyspace, now);
+        }
         self.receive_packet(keyspace, node, packet, now);
+        if is_confirmation {
+            self.logs.publish_confirmed_by(self.membership.cluster(&self.peers), node);
+        }
         if is_for_primary {
             // A confirmation may let the next probe go, which clients are waiting for.
             affects_all = is_confirmation && !self.probe(keyspace, now).is_empty()
+                || self.logs.last_batch() != last_batch
                 || self.leadership.awaits_disk(self.logs.stored_drain());
             if self.leadership.is_busy() {
                 self.ticks.wake_soon();

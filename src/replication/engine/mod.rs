@@ -41,7 +41,7 @@ macro_rules! target {
         $crate::merging::MergeTarget {
             keyspace: $keyspace,
             moves: &mut $engine.moves,
-            quorum_prefixes: $engine.leadership.quorum_prefixes(),
+            levels: $engine.leadership.levels_as_primary(),
             now: $now,
         }
     };
@@ -195,6 +195,7 @@ impl ReplicationEngine {
                     self.peers.apply(effect, self.logs.last_batch(), |it| view.is_in_my_group(it));
                 }
                 Effect::Logs(effect) => self.logs.apply(effect),
+                Effect::Acknowledge(node, now) => self.acknowledge(node, now),
                 Effect::WakeSoon => self.ticks.wake_soon(),
                 Effect::EntryMerged { before, after, now } => {
                     let ended = self.garbage.check_side(facts!(self), now);

@@ -6,7 +6,7 @@ use crate::journal::Journal;
 use crate::peers::{PeerState, UrgentFacts};
 use crate::wire::message::{TrailingField, VersionReport};
 use crate::wire::{ReportFrames, VersionVector, vector};
-use headcount_base::assert_rule;
+use headcount_base::{NodeId, assert_rule};
 
 impl ReplicationEngine {
     /// Sends the heartbeats, acknowledgements and version reports that are due.
@@ -34,16 +34,28 @@ impl ReplicationEngine {
         }
         let is_due = self.peers.values().any(|peer| peer.is_report_due(now));
         let mut report = is_due.then(|| ReportFrames::new(self.version_report()));
+        let due = self.peers.iter().filter(|(_, it)| it.ack_due_ms() <= now.mono_ms);
+        for node in Vec::from_iter(due.map(|(node, _)| *node)) {
+            self.send_ack(node, report.as_mut(), now);
+        }
+    }
+
+    /// Acknowledges a peer's batches without waiting for a tick, because a client waits for that.
+    pub(super) fn acknowledge(&mut self, node: NodeId, now: Now) {
+        self.peers.with(node, PeerState::heartbeat_soon);
+        self.send_ack(node, None, now);
+    }
+
+    /// Sends a peer an acknowledgement and the version `report`, as far as they are due.
+    fn send_ack(&mut self, node: NodeId, report: Option<&mut ReportFrames>, now: Now) {
         let (versions, last) = (&self.logs.versions, self.logs.last_batch());
         let certain = versions.certain(self.membership.settings().survives);
-        for (node, peer) in self.peers.iter_mut().filter(|(_, it)| it.ack_due_ms() <= now.mono_ms) {
-            let is_remote = !self.membership.view().is_in_my_group(*node);
-            let arrived = |batch_log| {
-                let durable = certain.get(&batch_log).copied().filter(|_| is_remote);
-                [versions.delivered(batch_log), versions.held(batch_log), durable.unwrap_or(0)]
-            };
-            peer.acknowledge(arrived, report.as_mut(), last, now);
-        }
+        let is_remote = !self.membership.view().is_in_my_group(node);
+        let arrived = |batch_log| {
+            let durable = certain.get(&batch_log).copied().filter(|_| is_remote);
+            [versions.delivered(batch_log), versions.held(batch_log), durable.unwrap_or(0)]
+        };
+        self.peers.with(node, |peer| peer.acknowledge(arrived, report, last, now));
     }
 
     pub(super) fn version_report(&self) -> VersionReport {

@@ -254,8 +254,8 @@ impl ReplicationEngine {
         }
     }
 
-    /// Sends a *probe* if one is due: under `primary-quorum`, the primary asks its followers to
-    /// confirm its latest writes. Clients ask for a probe with
+    /// Sends a *probe* if one is due: the primary asks its followers to confirm its latest
+    /// writes, and to send their counts. Clients ask for a probe with
     /// [`Confirmations::request`](crate::Confirmations::request).
     ///
     /// Returns the peers that were probed. The caller has to send their frames now, while the

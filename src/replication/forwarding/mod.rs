@@ -1,11 +1,13 @@
 //! The decisions of a node that forwards requests (docs/design/forwarding.md). Connections and
 //! links carry them out, and the engine has no part in them.
 
+mod class;
 mod pops;
 mod retries;
 mod routing;
 
-pub use pops::{PopLedger, Undo, Verdict};
+pub use class::Class;
+pub use pops::{Verdict, VerdictQueue};
 pub use retries::{
     ChannelEnd, HOPS_MAX, Retries, RetryStep, SearchStep, TargetSearch, TargetState, Unanswered,
     Waiting, pause_before_hop_ms,

@@ -2,8 +2,8 @@
 //!
 //! A part of a forwarding round first pauses for [`pause_before_hop_ms`], and then looks for a
 //! target by a [`TargetSearch`]. Whenever its channel ends, [`Retries`] decides what becomes of the
-//! rest. That is sent again only if nothing can be done twice: the target has said that it has not
-//! executed the requests, or none of them writes.
+//! rest. That is sent again only if the target has said that it has not executed the requests, or
+//! if all of them may run twice.
 
 use headcount_base::MonoMs;
 
@@ -95,9 +95,10 @@ pub enum ChannelEnd {
 /// The requests of a part that have no reply when their channel ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unanswered {
-    /// The requests neither write nor block.
-    Reads,
-    /// One of the requests may write, or the last of several may block.
+    /// The requests do not block, and running them twice does no harm: each is a read, or a write
+    /// like SET on a key without a prefix (D6).
+    Repeatable,
+    /// One of the requests must not run twice, or the last of several may block.
     Writes,
     /// The request is an EXEC whose keys were watched on the channel.
     WatchedExec,
@@ -151,7 +152,7 @@ impl Retries {
             (_, Unanswered::Blocked(it)) if it.is_cancelled => RetryStep::Unblock,
             (ChannelEnd::Broken, Unanswered::Blocked(it)) if it.resumes => RetryStep::Resume,
             (ChannelEnd::Closed, Unanswered::WatchedExec) => RetryStep::LoseWatch,
-            (ChannelEnd::Closed, _) | (ChannelEnd::Broken, Unanswered::Reads) => {
+            (ChannelEnd::Closed, _) | (ChannelEnd::Broken, Unanswered::Repeatable) => {
                 let search = *self.search.get_or_insert(TargetSearch::begin(now_ms, patience_ms));
                 match now_ms > search.ends_at_ms {
                     true => RetryStep::Refuse,

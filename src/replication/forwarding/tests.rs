@@ -10,7 +10,7 @@ fn only_what_cannot_be_done_twice_is_sent_again() {
         RetryStep::Resend { pause_ms: 10, search: TargetSearch::begin(MonoMs::ZERO, 3000) };
     let blocked = |resumes, is_cancelled| Unanswered::Blocked(Waiting { resumes, is_cancelled });
     for (unanswered, expected) in [
-        (Unanswered::Reads, [resend, resend]),
+        (Unanswered::Repeatable, [resend, resend]),
         (Unanswered::Writes, [resend, Unknown]),
         (Unanswered::WatchedExec, [LoseWatch, Unknown]),
         (blocked(false, false), [resend, Unknown]),
@@ -59,61 +59,29 @@ fn a_request_that_goes_in_a_circle_slows_down_and_ends() {
     assert_eq!(pauses(false), [0; 8]);
 }
 
-fn undo(bytes: usize) -> Undo {
-    Undo { db: 0, request: vec![0; bytes] }
-}
-
 fn missed(ticket: u64) -> Verdict {
     Verdict { ticket, is_missed: true, hops: 0 }
 }
 
 #[test]
-fn a_missed_pop_is_undone_once_whenever_its_verdicts_arrive() {
-    for position in 0..3 {
-        let (mut ledger, mut undone) = (PopLedger::default(), Vec::new());
-        for step in 0..3 {
-            match step == position {
-                true => ledger.keep(7, undo(1), MonoMs::ZERO),
-                false => ledger.receive(missed(7), "main", MonoMs::ZERO),
-            }
-            undone.extend(ledger.missed().into_iter().inspect(|ticket| ledger.release(*ticket)));
-        }
-        assert_eq!(undone, [7], "the pop at step {position}");
-    }
-}
-
-#[test]
-fn neither_delivered_pops_nor_those_of_a_former_primary_are_undone() {
-    let mut ledger = PopLedger::default();
-    ledger.keep(1, undo(1), MonoMs::ZERO);
-    ledger.receive(Verdict { is_missed: false, ..missed(1) }, "main", MonoMs::ZERO);
-    assert!(ledger.is_empty());
-    ledger.keep(2, undo(1), MonoMs::ZERO);
-    ledger.lose_role();
-    ledger.receive(missed(2), "main", MonoMs::ZERO);
-    assert!(ledger.missed().is_empty());
-}
-
-#[test]
-fn pops_are_bounded_in_size_and_age() {
-    let mut ledger = PopLedger::default();
-    for (ticket, megabytes) in [(1, 30), (3, 30), (2, 30), (4, 65)] {
-        ledger.keep(ticket, undo(megabytes << 20), MonoMs::ZERO);
-        ledger.receive(missed(ticket), "main", MonoMs::ZERO);
-    }
-    assert_eq!(ledger.missed(), [2, 3]);
-    ledger.expire(MonoMs::new(600_000));
-    assert!(ledger.is_empty());
+fn a_missed_reply_is_remembered_for_as_long_as_its_pop_is_recorded() {
+    let mut queue = VerdictQueue::default();
+    queue.queue("main", missed(1), MonoMs::ZERO);
+    queue.receive(missed(2), "main", MonoMs::ZERO);
+    queue.expire(MonoMs::new(3_599_999));
+    assert_eq!(queue.verdicts("main"), [missed(1)]);
+    queue.expire(MonoMs::new(3_600_000));
+    assert!(queue.is_empty());
 }
 
 #[test]
 fn a_verdict_that_goes_in_a_circle_ends() {
-    let mut ledger = PopLedger::default();
-    ledger.queue("main", missed(1), MonoMs::ZERO);
+    let mut queue = VerdictQueue::default();
+    queue.queue("main", missed(1), MonoMs::ZERO);
     for _ in 0..=HOPS_MAX {
-        let sent = ledger.verdicts("main");
-        ledger.receive(sent[0], "main", MonoMs::ZERO);
-        ledger.confirm("main", &sent);
+        let sent = queue.verdicts("main");
+        queue.receive(sent[0], "main", MonoMs::ZERO);
+        queue.confirm("main", &sent);
     }
-    assert!(ledger.verdicts("main").is_empty());
+    assert!(queue.verdicts("main").is_empty());
 }

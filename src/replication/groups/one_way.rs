@@ -69,7 +69,10 @@ impl OneWayHandOver {
     }
 
     pub(super) fn is_busy(&self) -> bool {
-        matches!(self.stage, OneWayStage::Settling | OneWayStage::Fetching)
+        matches!(
+            self.stage,
+            OneWayStage::Settling | OneWayStage::Fetching | OneWayStage::Unreleased
+        )
     }
 
     pub(super) fn advance(
@@ -104,8 +107,12 @@ impl OneWayHandOver {
         self.stage = match self.stage {
             OneWayStage::Settling if !is_settled => OneWayStage::Settling,
             _ if has_all => OneWayStage::Fetched,
-            _ if waited_ms < settings.node_timeout_ms * SETTLING_TIMEOUTS => OneWayStage::Fetching,
-            _ => OneWayStage::Overdue,
+            _ if waited_ms >= settings.node_timeout_ms * SETTLING_TIMEOUTS => OneWayStage::Overdue,
+            OneWayStage::Unreleased => OneWayStage::Unreleased,
+            _ if self.releases.is_empty() && waited_ms >= settings.silent_ms() => {
+                OneWayStage::Unreleased
+            }
+            _ => OneWayStage::Fetching,
         };
         let is_needed =
             |node: &&NodeId| !has_all && !self.fetched.contains(slot_map.group_of(**node));

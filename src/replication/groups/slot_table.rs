@@ -2,9 +2,10 @@
 //! without the engine's lock.
 
 use super::owners::{Owners, Sender};
-use super::step::HandOverState;
-use crate::slot_map::{SlotMap, SlotPhase};
-use headcount_base::KEY_SLOTS;
+use super::step::{HandOverState, OneWayStage};
+use crate::service::PrimaryRoute;
+use crate::slot_map::{SlotAssignment, SlotMap, SlotPhase};
+use headcount_base::{KEY_SLOTS, key_slot};
 use headcount_store::SlotSet;
 use parking_lot::RwLock;
 use std::sync::Arc;
@@ -17,6 +18,8 @@ pub struct SlotTable {
     is_partial: AtomicBool,
     for_clients: SlotBits,
     for_peers: SlotBits,
+    /// Whether the node serves slots that their old group has not released.
+    has_unreleased: AtomicBool,
     published: RwLock<Published>,
 }
 
@@ -25,6 +28,8 @@ pub struct SlotTable {
 struct Published {
     slot_map: Arc<SlotMap>,
     owners: Arc<Owners>,
+    /// The slots that their old group has not released, and what becomes of decisions on them.
+    unreleased: Option<(SlotSet, PrimaryRoute)>,
 }
 
 #[derive(Debug)]
@@ -54,6 +59,7 @@ impl Default for SlotTable {
             is_partial: AtomicBool::new(false),
             for_clients: SlotBits::all(),
             for_peers: SlotBits::all(),
+            has_unreleased: AtomicBool::new(false),
             published: RwLock::default(),
         }
     }
@@ -72,6 +78,23 @@ impl SlotTable {
             Sender::Client => self.for_clients.has(slot),
             Sender::Peer => self.for_peers.has(slot),
         }
+    }
+
+    /// Whether the node serves a key for which its old group may still take decisions (Q6).
+    #[inline]
+    pub fn is_unreleased(&self, key: &[u8]) -> bool {
+        self.has_unreleased.load(Ordering::Acquire)
+            && self
+                .published
+                .read()
+                .unreleased
+                .as_ref()
+                .is_some_and(|it| it.0.contains(key_slot(key)))
+    }
+
+    /// Whether decisions on such keys wait or are refused; `None` if there are no such keys.
+    pub fn route_of_unreleased(&self) -> Option<PrimaryRoute> {
+        self.published.read().unreleased.as_ref().map(|(_, route)| *route)
     }
 
     /// The slot map, which assigns key slots to groups.
@@ -100,11 +123,34 @@ impl SlotTable {
         // The steps that follow a change of members move no keys.
         let has_moved = slot_map.is_moving() || slot_map.ranges().ne(published.slot_map.ranges());
         owners.version += u64::from(has_moved || owners != *published.owners);
-        *published = Published { slot_map: Arc::new(slot_map.clone()), owners: Arc::new(owners) };
+        let unreleased = unreleased(slot_map, state, group);
+        self.has_unreleased.store(unreleased.is_some(), Ordering::Release);
+        *published = Published {
+            slot_map: Arc::new(slot_map.clone()),
+            owners: Arc::new(owners),
+            unreleased,
+        };
         self.for_clients.set(&for_clients);
         self.for_peers.set(&for_peers);
         self.is_partial.store(!for_clients.others().is_empty(), Ordering::Release);
     }
+}
+
+/// The slots that a node of `group` serves without their release, and the route of their decisions.
+fn unreleased(
+    slot_map: &SlotMap,
+    state: &HandOverState,
+    group: &str,
+) -> Option<(SlotSet, PrimaryRoute)> {
+    let route = match state.one_way? {
+        OneWayStage::Unreleased => PrimaryRoute::Wait,
+        OneWayStage::Overdue => PrimaryRoute::NoQuorum,
+        OneWayStage::Settling | OneWayStage::Fetching | OneWayStage::Fetched => return None,
+    };
+    let arrives = |it: &SlotAssignment| {
+        it.phase() == SlotPhase::HandingOver && it.to() == group && it.from() != group
+    };
+    Some((slot_map.slots(arrives), route))
 }
 
 /// Whether another group may serve a slot under the second map than under the first.

@@ -65,8 +65,10 @@ pub(super) enum OneWayStage {
     Settling,
     /// Commands go to the new groups. Those for this node's group wait.
     Fetching,
-    /// Commands for this node's group have waited too long. They go to the old group, which sends
-    /// them back, until they reach a node that has fetched or are refused.
+    /// No release has arrived in time, so the old group may have no majority. This node's group
+    /// counts, reads and updates, and its decisions still wait.
+    Unreleased,
+    /// As `Unreleased`, but decisions have waited too long, and are refused.
     Overdue,
     Fetched,
 }
@@ -94,8 +96,7 @@ impl HandOverState {
         if let Some(stage) = self.one_way.filter(|_| assignment.from() != assignment.to()) {
             return match (stage, assignment.to() == own_group) {
                 (OneWayStage::Settling, _) | (OneWayStage::Fetching, true) => None,
-                (OneWayStage::Overdue, true) => Some(assignment.from()),
-                (OneWayStage::Fetched, true) | (_, false) => Some(assignment.to()),
+                _ => Some(assignment.to()),
             };
         }
         // A peer may know already that the new group serves the slot.

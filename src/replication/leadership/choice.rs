@@ -3,6 +3,7 @@
 //! and who is the primary.
 
 use super::Leadership;
+use super::majority::is_connected;
 use crate::caller::Now;
 use crate::effects::Effects;
 use crate::facts::Facts;
@@ -129,7 +130,12 @@ impl Leadership {
         rng: &mut SmallRng,
         now: Now,
     ) -> Effects {
+        self.role.note_time(now.wall_ms);
         let mut effects = self.obey_operators(keyspace, facts, now);
+        let has_old_member = facts.peers.values().any(|peer| peer.was_oldest_version);
+        if has_old_member != self.role.has_old_member() {
+            self.note_old_members(has_old_member);
+        }
         let (me, others) = (facts.settings().node, list_others(facts));
         let peers: Vec<_> = others.iter().filter(|it| facts.view.is_in_my_group(it.node)).collect();
         let was_frozen = std::mem::take(&mut self.review.was_frozen);
@@ -164,6 +170,7 @@ impl Leadership {
         effects.append(self.send_notice(now));
         self.refuse_peers(facts, &mut effects);
         self.publish_roster(others, followers, facts, now);
+        self.review_reach(facts, now);
         effects
     }
 
@@ -260,6 +267,9 @@ impl Leadership {
             || self.lacks_voters(&peers, facts) && !is_served && facts.is_serving
             || refused.is_some() && !self.role.is_held();
         self.role.set_lacks_quorum(lacks_quorum);
+        let is_reached = |node| node == own.node || is_connected(node, &peers);
+        let has_majority = !self.needs_quorum() || self.quorum.majorities.are_met_by(is_reached);
+        self.role.set_in_minority(!has_majority);
         // If too few voters have working disks, a follower only reports that in the roster. It
         // still forwards requests, because the primary may be able to answer reads.
         let lacks_quorum = lacks_quorum || choice.is_some() && self.lacks_disks(&peers, facts);

@@ -8,7 +8,7 @@ use crate::peers::PeerEffect;
 use crate::quorum::{Barrier, Majorities};
 use crate::roster::RosterEntry;
 use crate::service::BUSY_TIMEOUTS;
-use crate::wire::{Choice, Claim, Condition, Contact, MemberState, Packet, QuorumMessage};
+use crate::wire::{Choice, Claim, Condition, Contact, MemberState, Packet, QuorumMessage, Service};
 use headcount_base::{NodeId, is_planted};
 use headcount_store::Keyspace;
 
@@ -58,7 +58,6 @@ impl Leadership {
     ) -> Effects {
         let mut effects = Effects::default();
         self.change_voters(peers, facts);
-        self.note_if_all_are_fetched(peers, facts);
         let (majorities, is_overdue) =
             (self.majorities(facts), self.is_tenure_overdue(peers, facts, now));
         let Some(tenure) = &mut self.quorum.tenure else { return effects };
@@ -89,7 +88,7 @@ impl Leadership {
     /// Until then, a blocking pop of an earlier primary may still arrive, and its element may have
     /// to be returned. So the store records which elements this primary removes, in order not to
     /// return those (Q7). After that, it can stop recording them.
-    fn note_if_all_are_fetched(&mut self, peers: &[&RosterEntry], facts: Facts) {
+    pub(super) fn note_if_all_are_fetched(&mut self, peers: &[&RosterEntry], facts: Facts) {
         let Some(tenure) = self.quorum.tenure.as_mut().filter(|it| !it.has_fetched_all) else {
             return;
         };
@@ -170,11 +169,14 @@ impl Leadership {
     }
 
     /// Takes a step towards the voters that this primary wants. A node that follows the primary
-    /// becomes a voter. A voter that is leaving, or is no longer a member, is dropped.
+    /// becomes a voter. A voter that is leaving, or is no longer a member, is dropped. So is the
+    /// other node of a group of two while it shuts down, because it would take the majority along.
     fn change_voters(&mut self, peers: &[&RosterEntry], facts: Facts) {
         let me = facts.settings().node;
         let Some(tenure) = &mut self.quorum.tenure else { return };
-        let peers = &Vec::from_iter(peers.iter().copied().filter(|it| !it.is_leaving()));
+        let is_dropped =
+            |it: &RosterEntry| it.is_leaving() || peers.len() == 1 && it.service == Service::Ending;
+        let peers = &Vec::from_iter(peers.iter().copied().filter(|it| !is_dropped(it)));
         let is_voter =
             |node: NodeId| tenure.majorities.0.last().is_some_and(|it| it.contains(&node));
         let is_new = |it: &RosterEntry| {
@@ -212,12 +214,22 @@ impl Leadership {
             && !self.quorum.majorities.are_met_by(|voter| rest.iter().any(|it| it.node == voter))
     }
 
+    /// Whether this node is a voter in a group of two, whose other node is online. If this node
+    /// shuts down, it keeps voting until the other node has dropped it from the voters.
+    pub(super) fn is_needed_by_pair(&self) -> bool {
+        let Some(me) = self.roster.entries.first().filter(|me| self.is_voter(me.node)) else {
+            return false;
+        };
+        let mut peers = self.roster.others().filter(|it| it.group == me.group);
+        peers.next().is_some_and(RosterEntry::is_online) && peers.next().is_none()
+    }
+
     /// Whether a node counts in a majority that the primary of this node's group needs.
     pub fn is_voter(&self, node: NodeId) -> bool {
         self.needs_quorum() && self.quorum.majorities.0.iter().flatten().any(|it| *it == node)
     }
 }
 
-fn is_connected(node: NodeId, peers: &[&RosterEntry]) -> bool {
+pub(super) fn is_connected(node: NodeId, peers: &[&RosterEntry]) -> bool {
     peers.iter().any(|it| it.node == node && it.contact == Contact::Connected)
 }

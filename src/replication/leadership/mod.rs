@@ -10,8 +10,10 @@
 //!
 //! - Without `primary-quorum`, it needs the votes of all connected nodes of the group.
 //! - With `primary-quorum`, it needs those of a majority of the *voters*, a stored set of the
-//!   group's nodes. A majority also has to confirm each reply, which the primary asks for with a
-//!   *probe*.
+//!   group's nodes. A majority also has to confirm each reply.
+//!
+//! The primary asks for confirmations with a *probe*. Its replies also wait for each follower to
+//! which it has granted a *read lease*.
 //!
 //! | file | decides |
 //! |---|---|
@@ -20,6 +22,7 @@
 //! | `votes` | for which tenure this node votes, and which probes it confirms |
 //! | `majority` | whose majority a primary needs under `primary-quorum` |
 //! | `probes` | which commands that majority has confirmed |
+//! | `reach` | when this node stops waiting for a primary, and runs updates itself |
 //! | `releases` | when slots pass to another group under `primary-quorum` |
 //! | `leaving` | when this node may leave the cluster |
 //! | `pops` | which popped elements go back after a missed reply |
@@ -29,6 +32,7 @@ mod leaving;
 mod majority;
 mod pops;
 mod probes;
+mod reach;
 mod releases;
 mod tenure;
 #[cfg(test)]
@@ -50,7 +54,7 @@ use crate::ticks::LongStall;
 use crate::wire::{Service, VoterRecord};
 use choice::Review;
 use headcount_base::{MonoMs, NodeId};
-use headcount_config::Prefixes;
+use headcount_config::{KeyLevel, KeyLevels};
 use leaving::Leaving;
 use std::sync::Arc;
 
@@ -60,6 +64,11 @@ pub struct Leadership {
     /// What this node announces about its service. The next tick sends a change to the peers.
     pub notices: ServiceNotices,
     settings: PrimarySettings,
+    /// The levels of the keys that are in effect. They differ from the configured ones while a
+    /// member runs 0.5.0.
+    levels: KeyLevels,
+    /// When this node last was the primary of a majority, or heard from the primary.
+    served_ms: MonoMs,
     role: Arc<PrimaryRole>,
     roster: Roster,
     review: Review,
@@ -80,10 +89,11 @@ impl Leadership {
         self.settings.is_wanted
     }
 
-    /// Whether this node has voted for a primary under `primary-quorum`. That primary may be
-    /// waiting for this node to confirm its probes.
+    /// Whether a primary under `primary-quorum` may be waiting for this node: it has voted for one,
+    /// or has yet to leave the voters of a group of two.
     pub fn has_vote(&self) -> bool {
         self.quorum.follower.as_ref().is_some_and(|it| it.is_for_majority)
+            || self.is_needed_by_pair()
     }
 
     /// Which members are alive, and which are the primaries.
@@ -102,6 +112,7 @@ impl Leadership {
             self.election.end_appointment();
         }
         (self.settings, self.review.is_due) = (settings, true);
+        self.note_old_members(self.role.has_old_member());
     }
 
     /// Says whether this node refuses writes because of its disk.
@@ -155,7 +166,25 @@ impl Leadership {
     }
 
     pub(crate) fn needs_quorum(&self) -> bool {
-        self.settings.is_wanted && self.settings.needs_quorum
+        self.settings.needs_quorum && self.sends_probes()
+    }
+
+    /// Whether any commands on keys run on the primary.
+    fn sends_probes(&self) -> bool {
+        self.settings.is_wanted && self.levels.need_primary()
+    }
+
+    /// Whether the counts and reads of some keys run on each node, and their other commands on the
+    /// primary. Followers then need read leases, and send their counts before they confirm a probe.
+    pub(crate) fn has_keys_by_class(&self) -> bool {
+        self.settings.is_wanted && self.levels.has(KeyLevel::ByClass)
+    }
+
+    /// Makes the keys without a prefix local while there is a member of release 0.5.0.
+    fn note_old_members(&mut self, has_old_member: bool) {
+        self.role.set_has_old_member(has_old_member);
+        let levels = &self.settings.levels;
+        self.levels = if has_old_member { levels.with_local_default() } else { levels.clone() };
     }
 
     /// Whether this node has to refuse a peer of release 0.5.0. That release asks for votes only
@@ -164,12 +193,12 @@ impl Leadership {
     pub(crate) fn refuses(&self, peer: &PeerState) -> bool {
         peer.has_oldest_version()
             && !self.settings.needs_quorum
-            && !self.settings.prefixes.is_empty()
+            && self.levels.has(KeyLevel::Primary)
     }
 
-    /// The keys whose changes a majority has to confirm.
-    pub(crate) fn quorum_prefixes(&self) -> Option<&Prefixes> {
-        self.needs_quorum().then_some(&self.settings.prefixes)
+    /// The levels of the keys, if the replies of this node as the primary may show merged writes.
+    pub(crate) fn levels_as_primary(&self) -> Option<&KeyLevels> {
+        (self.quorum.tenure.is_some() && self.sends_probes()).then_some(&self.levels)
     }
 
     /// Whether the confirmation of a probe waits for this node's disk. `stored` is the last drain
@@ -200,11 +229,12 @@ impl Leadership {
     /// may begin commands. The node also sends its notice if that has changed. Both steps are safe
     /// while a script runs, unlike a change of the role.
     pub(crate) fn end_tick(&mut self, facts: Facts, now: Now) -> Effects {
-        let is_unprobed = self.quorum.tenure.as_ref().is_some_and(|it| !it.needs_majority());
-        if is_unprobed && self.role.serves(now.mono_ms) {
+        let lacks_majority = self.quorum.tenure.as_ref().is_some_and(|it| !it.needs_majority());
+        if lacks_majority && self.role.serves(now.mono_ms) {
             self.role.set_lease(now.mono_ms + facts.settings().lease_ms());
         }
         self.review.urgent_ms = None;
+        self.review_reach(facts, now);
         self.send_notice(now)
     }
 
@@ -215,7 +245,11 @@ impl Leadership {
 
     /// When this part has to be advanced next (monotonic ms), as seen at the end of a tick.
     pub(crate) fn deadline_ms(&self) -> MonoMs {
-        if self.quorum.is_busy() { MonoMs::ZERO } else { self.review.deadline_ms() }
+        if self.is_busy() {
+            MonoMs::ZERO
+        } else {
+            self.review.deadline_ms().min(self.unserved_ms())
+        }
     }
 
     /// When a tick is due even if the last one has just run, because clients wait.

@@ -12,8 +12,8 @@ impl Leadership {
     /// popped first. The caller pushes the elements back to their keys once a majority has
     /// confirmed the deletion of the records.
     ///
-    /// Unless this node serves as the primary under `primary-quorum`, this does nothing and returns
-    /// `None`. No script may run.
+    /// Unless this node serves as the primary, this does nothing and returns `None`. No script may
+    /// run.
     pub fn reclaim_pops(
         &self,
         keyspace: &Keyspace,
@@ -21,7 +21,7 @@ impl Leadership {
         slot_map: &SlotMap,
         now: Now,
     ) -> Option<Vec<PoppedElement>> {
-        self.quorum.majority_tenure().filter(|_| self.role.serves(now.mono_ms))?;
+        self.role.serves(now.mono_ms).then_some(())?;
         let group = &self.roster.entries.first()?.group;
         // An element is put back only if its slot has stayed with this group since the pop. Another
         // group does not record which elements it removes, so it may have handed this one out.

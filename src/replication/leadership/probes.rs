@@ -1,8 +1,9 @@
-//! The work of a primary under `primary-quorum` (Q2 to Q4).
+//! The work of a primary (Q2 to Q4, D2).
 //!
 //! The primary first fetches the data of a majority of the voters. Then it sends *probes*, which
 //! ask its followers to confirm that they still follow it and have its writes. A reply is sent only
-//! after a majority has confirmed a probe from after its command.
+//! after a majority has confirmed a probe from after its command, and so have all followers that
+//! are in step. Without `primary-quorum`, the primary is its own majority.
 //!
 //! Each probe also names a *ceiling*, a time that the primary's stamps must stay below. The next
 //! primary begins its stamps above that ceiling, so that its writes win over all earlier ones.
@@ -15,8 +16,8 @@ use crate::merging::MergedFrame;
 use crate::peers::PeerEffect;
 use crate::quorum::{ProbeFacts, Quorum, Tenure};
 use crate::roster::RosterEntry;
-use crate::wire::{Condition, Packet, QuorumMessage, VersionVector};
-use headcount_base::{NodeId, Stamp, UnixMs, is_planted};
+use crate::wire::{Condition, LeaseRequest, Packet, QuorumMessage, VersionVector};
+use headcount_base::{MonoMs, NodeId, Stamp, UnixMs, is_planted};
 use headcount_store::{Keyspace, ServedTenure};
 
 /// The time in a new stamp stays this far below the confirmed ceiling, even if the wall clock gets
@@ -56,10 +57,51 @@ impl Leadership {
             let own_ms = self.quorum.earlier_ceiling_ms(stamp_clock_ms(keyspace, now), now.mono_ms);
             keyspace.observe(stamp_above(of_voters_ms.max(own_ms), keyspace, now));
         }
-        let first_stamp = keyspace.stamp(now.wall_ms.get());
-        self.quorum.tenure.iter_mut().for_each(|tenure| tenure.first_stamp = first_stamp);
+        self.begin_serving(keyspace, now);
         effects.push(Effect::ForeignWritesShown);
         (true, effects)
+    }
+
+    /// Prepares a tenure that has just been established. Its first replies wait for all nodes that
+    /// may still have a read lease of an earlier primary, whether or not they have voted (D3).
+    pub(super) fn begin_serving(&mut self, keyspace: &Keyspace, now: Now) {
+        let has_leases = self.has_keys_by_class();
+        let (Some(tenure), Some(me)) = (&mut self.quorum.tenure, self.roster.entries.first())
+        else {
+            return;
+        };
+        tenure.first_stamp = keyspace.stamp(now.wall_ms.get());
+        let end_ms = now.mono_ms + tenure.read_lease_ms();
+        for peer in self.roster.others().filter(|it| has_leases && it.group == me.group) {
+            if peer.is_online() {
+                tenure.leases.inherit(peer.node, end_ms);
+            }
+        }
+    }
+
+    /// Records a follower's confirmation of a drain. The follower gets a read lease if it keeps up,
+    /// and if this node has all its writes.
+    pub(super) fn receive_confirmation(
+        &mut self,
+        (node, vote, drain): (NodeId, u64, u64),
+        request: LeaseRequest,
+        facts: Facts,
+        now: Now,
+    ) {
+        let has_leases = self.has_keys_by_class();
+        let Some(tenure) = &mut self.quorum.tenure else { return };
+        if !tenure.receive_confirm(node, vote, drain) {
+            return;
+        }
+        let has_writes = facts.peers.get(&node).is_some_and(|it| facts.held(it) >= request.seq);
+        let requested_ms = (has_leases && has_writes).then_some(request.sent_ms);
+        // A confirmation is not late because this node was too busy to read it.
+        let stalled_ms = facts.ticks.woke_ms().max(self.review.script_ms);
+        let heartbeat_ms = facts.settings().heartbeat_ms();
+        let is_late = |sent_ms: MonoMs| now.mono_ms.since(sent_ms.max(stalled_ms)) >= heartbeat_ms;
+        if tenure.leases.note_confirmation((node, drain), requested_ms, is_late, now.mono_ms) {
+            tenure.probe_now();
+        }
     }
 
     /// Tells the waiting clients which commands a majority has confirmed. If another probe is due,
@@ -74,7 +116,8 @@ impl Leadership {
         self.count_confirmations(keyspace, facts, now);
         let confirmations = &self.role.confirmations;
         let waiting = confirmations.waiting();
-        let Some(tenure) = self.quorum.majority_tenure().filter(|it| it.is_established()) else {
+        let is_probing = |it: &&Tenure| it.is_established() && self.sends_probes();
+        let Some(tenure) = self.quorum.tenure.as_ref().filter(is_probing) else {
             if waiting > 0 {
                 // Without an established tenure, each command has its outcome already. A client may
                 // still wait because it took its ticket, a drain's number, after the tenure ended.
@@ -139,16 +182,17 @@ impl Leadership {
     }
 
     fn count_confirmations(&mut self, keyspace: &Keyspace, facts: Facts, now: Now) {
-        let Quorum { tenure, voters, .. } = &mut self.quorum;
-        let Some(tenure) = tenure.as_mut().filter(|it| it.needs_majority()) else { return };
+        let Quorum { tenure: Some(tenure), voters, .. } = &mut self.quorum else { return };
         let (confirmations, was_confirmed) = (&self.role.confirmations, tenure.confirmed() > 0);
         let is_step_done =
             tenure.count(facts.logs.stored_drain(), confirmations.waiting(), now.mono_ms);
-        if !was_confirmed && tenure.confirmed() > 0 {
+        let has_quorum = tenure.needs_majority();
+        if has_quorum && !was_confirmed && tenure.confirmed() > 0 {
             tracing::info!("This node is the primary of its group");
             voters.lacks_writes = false;
         }
-        confirmations.confirm(tenure.confirmed());
+        confirmations.confirm(tenure.shown());
+        self.role.extend_read_lease(tenure.read_lease_end_ms());
         let (clients, is_over) = (
             tenure.clients_for_probe(facts.settings().tick_ms, now.mono_ms),
             tenure.is_handed_over(),
@@ -156,21 +200,32 @@ impl Leadership {
         confirmations.wake_at_count(if is_over { 1 } else { clients });
         let (end_ms, cap_ms) =
             (tenure.lease_end_ms(), tenure.ceiling_ms().saturating_sub(CEILING_MARGIN_MS));
-        if now.mono_ms < end_ms && keyspace.last_stamp().time() <= cap_ms {
+        if !has_quorum {
+            // Each tick extends the lease of such a tenure, and its stamps have no ceiling.
+            self.serve_keys(keyspace);
+        } else if now.mono_ms < end_ms && keyspace.last_stamp().time() <= cap_ms {
             keyspace.cap_stamps(cap_ms.get());
-            let (first_stamp, is_in_doubt) = (tenure.first_stamp, !tenure.has_fetched_all);
-            let served = ServedTenure { first_stamp, is_in_doubt };
-            keyspace.quorum_keys.serve(&self.settings.prefixes, served);
+            self.serve_keys(keyspace);
             self.role.set_lease(end_ms);
         } else {
             self.stop_commands(keyspace);
         }
         if is_over {
-            confirmations.confirm(facts.logs.progress.ticket());
+            self.role.confirmations.confirm(facts.logs.progress.ticket());
             self.quorum.tenure = None;
         }
         if is_over || is_step_done {
             self.review_soon(now);
+        }
+    }
+
+    /// Tells the store that this node serves its keys, if its tenure is established.
+    pub(super) fn serve_keys(&self, keyspace: &Keyspace) {
+        if let Some(tenure) = self.quorum.tenure.as_ref().filter(|it| it.is_established()) {
+            let (first_stamp, is_in_doubt) = (tenure.first_stamp, !tenure.has_fetched_all);
+            let served =
+                ServedTenure { first_stamp, is_in_doubt, has_quorum: tenure.needs_majority() };
+            keyspace.quorum_keys.serve(&self.levels, served);
         }
     }
 
@@ -192,7 +247,7 @@ impl Leadership {
         effects
     }
 
-    /// Records that a peer's frame was merged. If the frame has changed keys of `primary-prefix`,
+    /// Records that a peer's frame was merged. If the frame has changed keys that are not local,
     /// this primary's replies may show those writes. So the next probe asks the followers to have
     /// them, too (Q3). `may` returns the upper bound of the frame's states.
     #[inline]
@@ -204,12 +259,15 @@ impl Leadership {
     ) -> Effects {
         let mut effects = Effects::default();
         self.quorum.has_copied_key |= merged.has_copied_quorum_key;
-        if merged.has_changed_quorum_key
-            && let Some(tenure) = self.quorum.majority_tenure_mut()
+        if merged.has_changed_served_key
+            && let Some(tenure) = &mut self.quorum.tenure
             && !is_planted!(ForeignWritesUnconfirmed)
         {
-            tenure.note_merged(&may(), facts.settings().syncs_before_sending);
-            effects.push(Effect::ForeignWritesShown);
+            // Only the keys of `primary-prefix` have no other writers. The counts of a follower are
+            // on its own disk already, and reach the new group of a moving slot in its own batches.
+            let is_late_write = merged.has_changed_primary_key && tenure.needs_majority();
+            tenure.note_merged(&may(), is_late_write && facts.settings().syncs_before_sending);
+            effects.0.extend(is_late_write.then_some(Effect::ForeignWritesShown));
         }
         effects
     }

@@ -5,9 +5,9 @@ use crate::caller::Now;
 use crate::effects::Effects;
 use crate::facts::Facts;
 use crate::peers::PeerState;
-use crate::quorum::{GroupMember, Quorum, Tenure, VoteState, VoteWait};
+use crate::quorum::{GroupMember, Majorities, Quorum, Tenure, VoteState, VoteWait};
 use crate::roster::RosterEntry;
-use crate::wire::Vote;
+use crate::wire::{Service, Vote};
 use headcount_base::{MonoMs, NodeId};
 use headcount_store::Keyspace;
 use rand::RngExt;
@@ -45,17 +45,43 @@ impl Leadership {
             let mut tenure = Tenure::new(rng.random(), me, heartbeat_ms, now.mono_ms);
             match self.needs_quorum() {
                 true => (tenure.majorities, tenure.is_retry) = (self.majorities(facts), is_retry),
-                false => tenure.vote_wait = Some(VoteWait::new(now.mono_ms)),
+                false => {
+                    tenure.vote_wait = Some(VoteWait::new(now.mono_ms));
+                    tenure.majorities = Majorities(vec![vec![me]]);
+                }
             }
             self.quorum.tenure = Some(tenure);
         }
-        self.count_connected_votes(facts, &mut effects, now);
+        self.review_followers(keyspace, peers, facts);
+        self.count_connected_votes(keyspace, facts, &mut effects, now);
         effects
+    }
+
+    /// Decides which followers the replies of this node's tenure wait for.
+    fn review_followers(&mut self, keyspace: &Keyspace, peers: &[&RosterEntry], facts: Facts) {
+        self.note_if_all_are_fetched(peers, facts);
+        let (me, has_leases) = (facts.settings().node, self.has_keys_by_class());
+        let Some(tenure) = &mut self.quorum.tenure else { return };
+        let may_read = |it: &&RosterEntry| it.is_alive() && it.service != Service::Loading;
+        tenure.leases.retain(|node| peers.iter().any(|it| it.node == node && may_read(it)));
+        let is_alone = peers.is_empty() && tenure.majorities.are_met_by(|node| node == me);
+        let holds_replies = !is_alone && (tenure.needs_majority() || has_leases);
+        if holds_replies != self.role.holds_replies() {
+            self.role.set_holds_replies(holds_replies);
+            // The next probe has to cover the commands that were answered without one.
+            keyspace.await_commands();
+        }
     }
 
     /// Establishes a tenure without `primary-quorum`, once the connected nodes have voted for it
     /// and this node has their data. This node then serves as the primary.
-    fn count_connected_votes(&mut self, facts: Facts, effects: &mut Effects, now: Now) {
+    fn count_connected_votes(
+        &mut self,
+        keyspace: &Keyspace,
+        facts: Facts,
+        effects: &mut Effects,
+        now: Now,
+    ) {
         let Some(tenure) = self.quorum.tenure.as_mut().filter(|it| it.awaits_connected_nodes())
         else {
             return;
@@ -85,10 +111,14 @@ impl Leadership {
                 is_pulled_from: peer.sync.is_pulling(),
             }
         };
-        let others: Vec<GroupMember> = facts.group().map(describe).collect();
-        if tenure.establish_by_connected(&others, settings, now.mono_ms) {
+        // Without a quorum, a node of 0.5.0 does not vote.
+        let others = facts.group().filter(|(_, peer)| !peer.has_oldest_version());
+        let others: Vec<GroupMember> = others.map(describe).collect();
+        if tenure.establish_by_connected((&others, facts.versions().may()), settings, now.mono_ms) {
             tracing::info!("This node is the primary of its group");
             self.quorum.served_without_majority += 1;
+            self.begin_serving(keyspace, now);
+            self.serve_keys(keyspace);
             self.role.set_lease(now.mono_ms + settings.lease_ms());
         }
     }
@@ -129,7 +159,7 @@ impl Leadership {
         let Some(tenure) = self.quorum.tenure.take() else { return };
         self.stop_commands(keyspace);
         let (confirmations, ticket) = (&self.role.confirmations, facts.logs.progress.ticket());
-        if tenure.confirmed() > 0 {
+        if tenure.needs_majority() && tenure.confirmed() > 0 {
             tracing::warn!("This node is no longer the primary: no majority of its group follows");
             confirmations.abandon(ticket);
         }

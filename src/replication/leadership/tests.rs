@@ -4,6 +4,7 @@
 use super::*;
 use crate::effects::Effect;
 use crate::facts::Fixture;
+use crate::forwarding::Class;
 use crate::service::PrimaryRoute;
 use crate::wire::{Notice, Packet, ProtocolVersion, VersionVector};
 use headcount_config::Config;
@@ -19,7 +20,8 @@ struct TestNode {
 }
 
 fn settings(priority: u32) -> PrimarySettings {
-    let config = Config::default().set(&[("primary-prefix", "*")], true).expect("a directive");
+    let config = Config::default().set(&[("primary-prefix", "*"), ("primary-quorum", "no")], true);
+    let config = config.expect("directives");
     PrimarySettings { priority, ..PrimarySettings::of(&config) }
 }
 
@@ -127,7 +129,11 @@ fn a_peer_of_the_last_release_is_refused_unless_the_quorum_is_on() {
     node.around.peers.hang_up(NodeId::new(2), "");
     let later = Fixture::at(60_000);
     assert_eq!(reasons(node.review(rng, later)), "");
-    assert_eq!(node.part.role.route(0, later.mono_ms), PrimaryRoute::NoQuorum, "a second primary");
+    assert_eq!(
+        node.part.role.route(Class::Decision, 0, later.mono_ms),
+        PrimaryRoute::NoQuorum,
+        "a second primary"
+    );
 
     node.part.configure(PrimarySettings { needs_quorum: true, ..settings(1) });
     drop(node.review(rng, later));

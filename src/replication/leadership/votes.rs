@@ -4,12 +4,13 @@
 use super::Leadership;
 use super::probes::stamp_clock_ms;
 use crate::caller::Now;
-use crate::effects::Effects;
+use crate::effects::{Effect, Effects};
 use crate::facts::Facts;
 use crate::peers::PeerEffect;
-use crate::quorum::{Follower, LEASE_HEARTBEATS};
+use crate::quorum::{Barrier, Follower, LEASE_HEARTBEATS, Tenure};
 use crate::settings::ReplicationSettings;
-use crate::wire::{Packet, QuorumMessage, Vote, VoterRecord};
+use crate::wire::message::TrailingField;
+use crate::wire::{LeaseRequest, Packet, QuorumMessage, Vote, VoterRecord};
 use headcount_base::{NodeId, is_planted};
 use headcount_store::Keyspace;
 use rand::RngExt;
@@ -49,7 +50,7 @@ impl Leadership {
         // for a tenure that needs a majority.
         let wanted =
             followed.zip(candidacy.tenure).filter(|_| facts.is_serving || !is_for_majority);
-        let is_stopping = self.quorum.is_stopping && is_for_majority;
+        let is_stopping = self.quorum.is_stopping && is_for_majority && !self.is_needed_by_pair();
         let connection = peer.and_then(|peer| peer.outgoing_id());
         let up = connection.filter(|_| peer.is_some_and(|peer| peer.is_up()));
         let is_over = |it: &Follower| {
@@ -109,11 +110,14 @@ impl Leadership {
                 }
                 let syncs =
                     facts.settings().syncs_before_sending && !is_planted!(ConfirmedBeforeDurable);
+                let syncs = syncs && follower.is_for_majority;
                 follower.receive(*probe, syncs, now.mono_ms);
+                self.served_ms = now.mono_ms;
+                self.review_reach(facts, now);
                 effects = self.confirm_probes(facts, now);
             }
-            (QuorumMessage::Confirm { vote, drain }, _, Some(tenure)) => {
-                tenure.receive_confirm(node, vote, drain);
+            (QuorumMessage::Confirm { vote, drain, request }, ..) => {
+                self.receive_confirmation((node, vote, drain), request.0, facts, now);
             }
             (QuorumMessage::Stopping { vote }, _, Some(tenure)) => {
                 tenure.receive_stop(node, vote);
@@ -136,28 +140,61 @@ impl Leadership {
     /// Whether this node waits for something that no message may announce, such as its own disk or
     /// a timeout. The engine then has to keep ticking.
     pub(crate) fn is_busy(&self) -> bool {
-        self.quorum.is_busy()
+        let is_idle = |it: &Tenure| it.is_established() && !self.sends_probes();
+        self.quorum.is_busy() && !self.quorum.tenure.as_ref().is_some_and(is_idle)
     }
 
-    /// Confirms the probes whose data has arrived, and is on disk if it has to be (Q3).
+    /// Confirms the probes whose data has arrived, and is on disk if it has to be (Q3). From then
+    /// on, this node has the read lease that they grant.
     pub(crate) fn confirm_probes(&mut self, facts: Facts, now: Now) -> Effects {
-        let mut effects = Effects::default();
+        let (mut effects, sends_counts) = (Effects::default(), self.has_keys_by_class());
         let Some(follower) = &mut self.quorum.follower else { return effects };
         let (node, vote, ticket) = (follower.primary, follower.vote, facts.logs.progress.ticket());
-        let Some(peer) = facts.peers.get(&node).filter(|peer| peer.replica().is_some()) else {
-            return effects;
-        };
-        let has = |seq, needs: &mut _| {
-            facts.held(peer) >= seq && facts.has_fetched((node, needs), &mut effects, now)
-        };
+        let has =
+            |seq, needs: &mut _| has_probed_data((node, seq), needs, facts, &mut effects, now);
         if follower.note_arrivals(has, ticket) {
             self.quorum.stored_by = ticket;
         }
-        if let Some(drain) = follower.take_confirmed(facts.logs.stored_drain()) {
-            let frame = Packet::Quorum(QuorumMessage::Confirm { vote, drain }).to_frame();
+        let Some((drain, lease_end_ms)) = follower.take_confirmed(facts.logs.stored_drain()) else {
+            return effects;
+        };
+        self.role.extend_read_lease(lease_end_ms);
+        self.quorum.voters.lacks_writes &= follower.counts_from.is_none_or(|it| drain < it);
+        let request = LeaseRequest { sent_ms: now.mono_ms.get(), seq: facts.logs.last_batch() };
+        let confirm = QuorumMessage::Confirm { vote, drain, request: TrailingField(request) };
+        let frame = Packet::Quorum(confirm).to_frame();
+        if sends_counts {
+            // The primary then has this node's counts (D1), and knows that this node has its writes.
+            effects.push(Effect::Acknowledge(node, now));
+            effects.push(PeerEffect::SendAfterBatches(node, frame));
+        } else {
             effects.push(PeerEffect::Send(node, frame));
-            self.quorum.voters.lacks_writes &= follower.counts_from.is_none_or(|it| drain < it);
         }
         effects
     }
+}
+
+/// Whether this node has the batches of a `primary` up to `seq`, and the writes of other nodes that
+/// its probe `needs`. If batches will not bring them, this adds the request for a round to
+/// `effects`.
+fn has_probed_data(
+    (primary, seq): (NodeId, u64),
+    needs: &mut Barrier,
+    facts: Facts,
+    effects: &mut Effects,
+    now: Now,
+) -> bool {
+    let Some(peer) = facts.peers.get(&primary).filter(|peer| peer.is_up()) else { return false };
+    let (versions, has_batches) = (facts.versions(), facts.held(peer) >= seq);
+    if has_batches && needs.is_passed(versions.holds(), peer.sync.compared_ms()) {
+        return true;
+    }
+    // A probe follows the primary's batches, but can overtake the counts of a third node.
+    let is_on_its_way = |it| facts.peers.arrives(it) && versions.delivered(it) <= versions.held(it);
+    let can_wait =
+        has_batches && needs.awaits_batches(versions.holds(), is_on_its_way, now.mono_ms);
+    if !can_wait && !peer.sync.is_pulling() && needs.take_round(now.mono_ms) {
+        effects.push(PeerEffect::Compare(primary, now));
+    }
+    false
 }

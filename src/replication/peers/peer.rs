@@ -49,6 +49,8 @@ pub(crate) struct PeerState {
     reached_ms: Option<MonoMs>,
     /// The peer's protocol version, by the latest notice of any of its boots.
     pub(super) version: ProtocolVersion,
+    /// Whether that notice has had the version of 0.5.0. It is false if none has arrived.
+    pub(crate) was_oldest_version: bool,
     /// Whether the peer's current boot runs a release before 0.5.0.
     pub(super) is_too_old: bool,
     pub(crate) owed: OwedReports,
@@ -408,6 +410,7 @@ impl PeerState {
         }
         (self.service, self.clients) = (Some(notice.service), notice.clients);
         (self.version, self.place) = (notice.version, notice.place);
+        self.was_oldest_version = notice.version == ProtocolVersion::OLDEST;
         self.fetches_from_afar = notice.fetches_from_afar;
         self.note_candidacy(notice.candidacy);
     }

@@ -1,7 +1,7 @@
 //! Tells when this node has all that a peer had at some moment.
 
 use crate::wire::{VersionVector, vector};
-use headcount_base::MonoMs;
+use headcount_base::{MonoMs, Replica};
 
 /// For this long a barrier waits for batches to bring the missing data. Then it asks for an
 /// anti-entropy round.
@@ -56,6 +56,18 @@ impl Barrier {
         compared_ms > Some(self.since_ms)
             || self.unnumbered_ms.is_none_or(|it| compared_ms > Some(it))
                 && vector::covers(holds, &self.may)
+    }
+
+    /// Whether all that this node lacks is in batch logs for which `is_on_its_way` is true, and has
+    /// not been missing for long. A round would then only bring what is about to arrive anyway.
+    pub(crate) fn awaits_batches(
+        &self,
+        holds: &VersionVector,
+        is_on_its_way: impl Fn(Replica) -> bool,
+        now_ms: MonoMs,
+    ) -> bool {
+        now_ms < self.round_ms + NEXT_ROUND_MS
+            && self.may.exceeding(holds).all(|(batch_log, _)| is_on_its_way(batch_log))
     }
 
     /// Whether to ask for a round now.

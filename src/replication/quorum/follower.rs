@@ -17,7 +17,7 @@ pub(crate) struct Follower {
     pub(crate) primary: NodeId,
     pub(crate) tenure: u64,
     pub(crate) vote: u64,
-    /// Whether the tenure needs a majority, and so sends probes.
+    /// Whether the tenure needs a majority.
     pub(crate) is_for_majority: bool,
     /// Whether the primary has been told that this node is about to end (Q8).
     pub(crate) has_said_stopping: bool,
@@ -38,6 +38,8 @@ struct WaitingProbe {
     seq: u64,
     needs: Barrier,
     needs_disk: bool,
+    /// The end of the read lease that this node has once it has confirmed the probe.
+    lease_end_ms: MonoMs,
     /// The drain that has to be on this node's disk before the probe is confirmed, or 0 if none has
     /// to. It is `None` until all data of the probe has arrived.
     stored_by: Option<u64>,
@@ -59,6 +61,7 @@ impl Follower {
     /// Queues a probe. `syncs_data` is set under `appendfsync always`.
     pub(crate) fn receive(&mut self, probe: Probe, syncs_data: bool, now_ms: MonoMs) {
         let Probe { drain, seq, ceiling_ms, needs, voters, counts, .. } = probe;
+        let lease_end_ms = MonoMs::new(probe.lease_end_ms.0);
         self.counts_from = self.counts_from.or(counts.then_some(drain));
         let has_data = std::mem::replace(&mut self.seq, seq) != seq || !needs.is_empty();
         let needs_disk = voters.is_some() || syncs_data && has_data;
@@ -66,10 +69,12 @@ impl Follower {
         if let Some(last) = self.waiting.get_mut(WAITING_MAX - 1) {
             (last.drain, last.seq, last.stored_by) = (drain, seq, None);
             last.needs_disk |= needs_disk;
+            last.lease_end_ms = last.lease_end_ms.max(lease_end_ms);
             return last.needs.add(&needs, now_ms);
         }
         let needs = Barrier::new(needs, now_ms);
-        self.waiting.push_back(WaitingProbe { drain, seq, needs, needs_disk, stored_by: None });
+        let probe = WaitingProbe { drain, seq, needs, needs_disk, lease_end_ms, stored_by: None };
+        self.waiting.push_back(probe);
     }
 
     /// Records which of the waiting probes have all their data now. `has` tells that for one probe,
@@ -94,10 +99,12 @@ impl Follower {
     }
 
     /// Removes the probes that can be confirmed, now that this node's drains up to `stored` are on
-    /// disk. Returns the primary's drain that the last of them names.
-    pub(crate) fn take_confirmed(&mut self, stored: u64) -> Option<u64> {
+    /// disk. Returns the primary's drain that the last of them names, and the end of the read lease
+    /// that they grant.
+    pub(crate) fn take_confirmed(&mut self, stored: u64) -> Option<(u64, MonoMs)> {
         let is_done = |probe: &&WaitingProbe| probe.stored_by.is_some_and(|it| it <= stored);
         let done = self.waiting.iter().take_while(is_done).count();
-        self.waiting.drain(..done).next_back().map(|probe| probe.drain)
+        let done = self.waiting.drain(..done).map(|probe| (probe.drain, probe.lease_end_ms));
+        done.reduce(|earlier, later| (later.0, later.1.max(earlier.1)))
     }
 }

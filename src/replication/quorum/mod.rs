@@ -2,10 +2,12 @@
 //!
 //! Under `primary-quorum`, the primary holds each reply back until a majority of the voters has
 //! confirmed two things: that they still follow this primary, and that they have all writes which
-//! the reply shows. docs/design/quorum.md has the rules Q1 to Q9.
+//! the reply shows. docs/design/quorum.md has the rules Q1 to Q9. The reply also waits for each
+//! follower that reads its own data, by the rules D1 to D3 of docs/design/order.md.
 
 mod barrier;
 mod follower;
+mod read_leases;
 mod tenure;
 mod vote_wait;
 mod voters;

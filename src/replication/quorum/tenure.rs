@@ -1,14 +1,16 @@
 //! A *tenure*: a period in which other nodes follow this one as their primary, without
 //! interruption.
 //!
-//! Under `primary-quorum`, the primary sends *probes*. Each probe names a *drain*, one of the
+//! The primary sends *probes*. Each probe names a *drain*, one of the
 //! numbered steps in which writes go from the store into batches. A follower confirms the probe
 //! once it has those writes. The probe also names a *ceiling*, the time up to which the primary may
 //! use stamps.
 
+use super::read_leases::ReadLeases;
 use super::{Barrier, GroupMember, Majorities, VoteWait};
 use crate::caller::ConnectionId;
 use crate::settings::ReplicationSettings;
+use crate::wire::message::TrailingField;
 use crate::wire::{Probe, VersionVector, Vote, VoterRecord, vector};
 use headcount_base::{MonoMs, NodeId, Stamp, UnixMs, is_planted};
 use std::collections::{BTreeMap, VecDeque};
@@ -16,7 +18,8 @@ use std::collections::{BTreeMap, VecDeque};
 /// A follower that lags by more than this many drains gets only the periodic probes, and none of
 /// those that are sent for waiting clients.
 const LAG_MAX: u64 = 1_024;
-/// A confirmation lets the primary execute commands for this many intervals of heartbeats.
+/// A confirmation lets the primary execute commands, and a follower read its own data, for this
+/// many intervals of heartbeats.
 pub(crate) const LEASE_HEARTBEATS: u64 = 3;
 /// A ceiling is this many heartbeats ahead of the clock: one until the next probe, and one to
 /// spare. If the primary is killed, the stamps of all nodes jump that far ahead. Races with shorter
@@ -28,7 +31,8 @@ const CEILING_HEARTBEATS: u64 = 2;
 const GATHERED_MIN: u64 = 4;
 /// The wait for more clients ends this long after the last probe was sent.
 const GATHER_MS: u64 = 3;
-/// Up to this round-trip time, a probe for clients goes only to the majority that was fastest.
+/// Up to this round-trip time, a probe for clients goes only to the majority that was fastest, and
+/// to the followers that are in step.
 const NEAR_MS: u64 = 2;
 
 #[derive(Debug, Default)]
@@ -37,9 +41,12 @@ pub(crate) struct Tenure {
     me: NodeId,
     heartbeat_ms: u64,
     pub(crate) majorities: Majorities,
-    /// Without `primary-quorum`, the wait for the votes of the connected nodes. It is used in place
-    /// of `majorities`, and the tenure sends no probes.
+    /// Without `primary-quorum`, the wait for the votes of the connected nodes. Such a tenure is
+    /// its own majority.
     pub(crate) vote_wait: Option<VoteWait>,
+    pub(crate) leases: ReadLeases,
+    /// The last drain that the majority and all followers in step have confirmed (D2).
+    shown: u64,
     supporters: BTreeMap<NodeId, Supporter>,
     /// The upper bound of the writes of other replicas that this primary's replies may show.
     /// Followers need these writes before they confirm. It is `None` until the tenure is
@@ -140,15 +147,16 @@ impl Tenure {
     }
 
     /// Establishes a tenure that needs no majority, if none of the `others` has to be waited for.
+    /// `may` is the upper bound of this node's state.
     pub(crate) fn establish_by_connected(
         &mut self,
-        others: &[GroupMember],
+        (others, may): (&[GroupMember], &VersionVector),
         settings: &ReplicationSettings,
         now_ms: MonoMs,
     ) -> bool {
         let voters = self.vote_wait.as_mut();
         let have_voted = voters.is_some_and(|it| it.have_voted(others, settings, now_ms));
-        self.base = have_voted.then(VersionVector::new);
+        self.base = have_voted.then(|| may.clone());
         have_voted
     }
 
@@ -162,13 +170,32 @@ impl Tenure {
     }
 
     pub(super) fn is_busy(&self) -> bool {
-        let has_votes = || self.is_majority(|_, _| true);
-        if !self.needs_majority() {
-            !self.is_established()
-        } else if self.is_established() {
-            self.is_probing() || self.regular_ms == MonoMs::ZERO
+        if self.is_established() {
+            self.is_probing()
+                || self.shown < self.confirmed.drain
+                || self.regular_ms == MonoMs::ZERO
         } else {
-            has_votes()
+            self.is_majority(|_, _| true)
+        }
+    }
+
+    /// The last drain whose commands may be answered.
+    pub(crate) fn shown(&self) -> u64 {
+        self.shown
+    }
+
+    /// The length of a read lease.
+    pub(crate) fn read_lease_ms(&self) -> u64 {
+        LEASE_HEARTBEATS * self.heartbeat_ms
+    }
+
+    /// Until when this node has all that any primary has answered, because a successor waits for
+    /// it that long (D3).
+    pub(crate) fn read_lease_end_ms(&self) -> MonoMs {
+        if self.confirmed.drain == 0 {
+            MonoMs::ZERO
+        } else {
+            self.confirmed.sent_ms + self.read_lease_ms()
         }
     }
 
@@ -261,6 +288,7 @@ impl Tenure {
     pub(crate) fn drop_stopping(&mut self) -> Vec<(NodeId, u64)> {
         let stopping = self.supporters.iter().filter(|(_, it)| it.is_stopping);
         let votes = stopping.map(|(node, it)| (*node, it.vote)).collect();
+        self.leases.retain(|node| self.supporters.get(&node).is_none_or(|it| !it.is_stopping));
         self.supporters.retain(|_, it| !it.is_stopping);
         votes
     }
@@ -357,9 +385,9 @@ impl Tenure {
         (self.needs_disk, self.regular_ms) = (true, MonoMs::ZERO);
     }
 
-    /// Whether a majority has confirmed a probe from after the last command.
+    /// Whether a probe from after the last command is confirmed.
     pub(crate) fn is_handed_over(&self) -> bool {
-        self.confirmed.is_last
+        self.confirmed.is_last && self.shown == self.confirmed.drain
     }
 
     /// Makes a probe due at once.
@@ -414,19 +442,29 @@ impl Tenure {
             // The tick of the next heartbeat may come a little early.
             self.regular_ms = now_ms + self.heartbeat_ms / 2;
         }
+        let (lease_ms, has_quorum) = (self.read_lease_ms(), self.needs_majority());
+        // A primary that has lost its majority may have a successor, which waits for no new lease.
+        let may_grant = now_ms < self.read_lease_end_ms();
         let probe = |(node, it): (&NodeId, &mut Supporter)| {
             let keeps_up = drain <= it.confirmed.saturating_add(LAG_MAX);
-            let connection = connection_to(*node)
-                .filter(|_| if is_narrow { it.is_fast } else { is_regular || keeps_up });
+            let is_due = if is_narrow { it.is_fast } else { is_regular || keeps_up };
+            let connection =
+                connection_to(*node).filter(|_| is_due || self.leases.is_awaited(*node, now_ms));
             it.is_probed = connection.is_some();
             let connection = connection?;
             if it.connection.replace(connection) != Some(connection) {
                 (it.needs, it.needs_voter_record) = (self.base.clone()?, true);
             }
-            let voters = std::mem::take(&mut it.needs_voter_record).then(|| facts.voters.clone());
+            let needs_voters = std::mem::take(&mut it.needs_voter_record) && has_quorum;
+            let (vote, voters) = (it.vote, needs_voters.then(|| facts.voters.clone()));
             let needs = std::mem::take(&mut it.needs);
-            let counts = it.counts_from <= self.confirmed.drain;
-            Some((*node, Probe { vote: it.vote, drain, seq, ceiling_ms, needs, voters, counts }))
+            let counts = it.counts_from <= self.confirmed.drain && has_quorum;
+            let granted = self.leases.grant((*node, drain), lease_ms, now_ms);
+            let lease_end_ms = TrailingField(granted.filter(|_| may_grant).unwrap_or(0));
+            Some((
+                *node,
+                Probe { vote, drain, seq, ceiling_ms, needs, voters, counts, lease_end_ms },
+            ))
         };
         self.supporters.iter_mut().filter_map(probe).collect()
     }
@@ -440,10 +478,10 @@ impl Tenure {
         self.unconfirmed.back().map_or(0, |probe| probe.stored_by)
     }
 
-    pub(crate) fn receive_confirm(&mut self, node: NodeId, vote: u64, drain: u64) {
-        if let Some(supporter) = self.supporters.get_mut(&node).filter(|it| it.vote == vote) {
-            supporter.confirmed = supporter.confirmed.max(drain);
-        }
+    /// Records a confirmation. Returns false if its vote is not the follower's current one.
+    pub(crate) fn receive_confirm(&mut self, node: NodeId, vote: u64, drain: u64) -> bool {
+        let supporter = self.supporters.get_mut(&node).filter(|it| it.vote == vote);
+        supporter.map(|it| it.confirmed = it.confirmed.max(drain)).is_some()
     }
 
     /// Records which probes a majority has confirmed. `stored` is this node's last drain that is on
@@ -463,6 +501,9 @@ impl Tenure {
             (self.active_clients, self.is_retry) = (probe.clients + waiting, false);
             self.round_trip_ms = (now_ms - probe.sent_ms).min(LEASE_HEARTBEATS * self.heartbeat_ms);
         }
+        let by_all =
+            if is_planted!(ShownByMajorityOnly) { u64::MAX } else { self.leases.shown(now_ms) };
+        self.shown = self.shown.max(by_all.min(self.confirmed.drain));
         let mut steps = self
             .supporters
             .values()

@@ -21,7 +21,7 @@ pub struct Roster {
     pub followers: usize,
     /// The nodes of this group whose majority the primary needs; none without `primary-quorum`.
     pub voters: Vec<NodeId>,
-    /// Whether keys of `primary-prefix` are refused here, for lack of that majority.
+    /// Whether decisions are refused here, for lack of that majority.
     pub lacks_quorum: bool,
     /// A member of 0.5.0, which this node refuses until `primary-quorum` is turned on.
     pub refused: Option<NodeId>,

@@ -14,7 +14,7 @@ pub enum QuorumOutcome {
     Unknown,
 }
 
-/// The outcomes of this node's drains under `primary-quorum`.
+/// The outcomes of this node's drains as the primary.
 #[derive(Debug, Default)]
 pub struct Confirmations {
     /// All drains up to this one have an outcome.

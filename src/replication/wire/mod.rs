@@ -59,7 +59,7 @@ pub use place::Place;
 pub use post::Post;
 pub(crate) use protocol_version::ProtocolVersion;
 pub use quorum_message::QuorumMessage;
-pub(crate) use quorum_message::{Probe, ReleasedBatches, Vote, VoterRecord};
+pub(crate) use quorum_message::{LeaseRequest, Probe, ReleasedBatches, Vote, VoterRecord};
 pub(crate) use recorder_message::{
     FeedCursor, FeedEntries, FeedPage, FeedQuery, Fitness, Parcel, PollAnswer, RecorderMessage,
 };

@@ -1,11 +1,12 @@
 //! What a primary and its followers send each other. docs/design/quorum.md explains the protocol.
 
+use super::message::TrailingField;
 use super::packet_body::PlainBody;
 use super::vector::VersionVector;
 use headcount_base::{NodeId, UnixMs};
 use serde::{Deserialize, Serialize};
 
-/// A message between a primary and a follower. Without `primary-quorum` there are only votes.
+/// A message between a primary and a follower.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum QuorumMessage {
     Vote(Box<Vote>),
@@ -14,6 +15,7 @@ pub enum QuorumMessage {
     Confirm {
         vote: u64,
         drain: u64,
+        request: TrailingField<LeaseRequest>,
     },
     /// The sender has all that was answered on the slots which its group gives to the receiver's,
     /// or which both get, by the slot map with this hash. Their old groups serve them no more.
@@ -32,6 +34,15 @@ pub enum QuorumMessage {
     MayStop {
         vote: u64,
     },
+}
+
+/// Asks for a read lease (D3).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LeaseRequest {
+    /// The follower's monotonic time, from which the lease counts.
+    pub(crate) sent_ms: u64,
+    /// The follower's last batch, which the primary needs first.
+    pub(crate) seq: u64,
 }
 
 /// Says that a copy of the slots and the sender's own batches together have all that it releases.
@@ -71,6 +82,9 @@ pub struct Probe {
     pub(crate) voters: Option<VoterRecord>,
     /// Whether the vote counts already, so that no later tenure can have answered anything.
     pub(crate) counts: bool,
+    /// The end of the read lease that the follower has once it has confirmed this probe, by the
+    /// follower's monotonic clock. It is 0 if the probe grants none.
+    pub(crate) lease_end_ms: TrailingField<u64>,
 }
 
 /// Whose majority a primary needs. `quorum::voters` has the rules.

@@ -7,6 +7,7 @@ use headcount_command::{After, Args, ReplyMode, blocking};
 use headcount_node::clients::flag;
 use headcount_node::{ClientHandle, Node, Unblock, clock};
 use headcount_replication::PrimaryRoute;
+use headcount_replication::forwarding::Class;
 use headcount_resp::{Protocol, ReplyWriter, Words};
 use headcount_store::Waiter;
 use std::convert::Infallible;
@@ -19,7 +20,8 @@ use tokio::time::sleep;
 const CLAIM_PAUSE: Duration = Duration::from_millis(10);
 /// Interval at which the slot table is polled, while slots are handed over.
 const SETTLING_PAUSE: Duration = Duration::from_millis(1);
-const NO_QUORUM_PAUSE: Duration = Duration::from_millis(50);
+/// Interval at which a decision is routed again, while other requests need not wait.
+const DECISION_PAUSE: Duration = Duration::from_millis(20);
 
 pub(super) const UNBLOCKED: &str = "UNBLOCKED client unblocked via CLIENT UNBLOCK";
 
@@ -67,8 +69,7 @@ impl Connection<'_> {
         }
         if let Some(served) = &served {
             self.session.drains.wrote = served.wrote.max(self.session.drains.wrote);
-            self.session.drains.note_as_primary(served.as_primary);
-            self.await_origin().await?;
+            self.session.drains.note_as_primary(Class::Decision, served.as_primary);
         }
         if !silent {
             self.reply(|reply| match (served, unblocked) {
@@ -105,22 +106,25 @@ impl Connection<'_> {
     }
 
     /// Waits until the new groups of all slots that are handed over answer for them, and until
-    /// this node is no longer about to become the primary. A node without a quorum only pauses,
-    /// because it may have to refuse the request.
+    /// this node is no longer about to become the primary. If only decisions have to wait longer,
+    /// this only pauses, because the request may be of another class, or may have to be refused.
     pub(super) async fn await_settled(&mut self) -> Result<(), End> {
         let Some(cluster) = &self.shared.node.cluster else { return Ok(()) };
         let shared = self.shared;
-        let is_bidding = || {
+        let waits = |class| {
             shared.with_config(|config| config.needs_primary())
-                && cluster.primary_route(0) == PrimaryRoute::Wait
+                && cluster.primary_route(class) == PrimaryRoute::Wait
                 && !shared.node.is_loading()
         };
         let settled = async {
-            while cluster.slot_table.owners().is_any_settling() || is_bidding() {
-                if cluster.primary_route(0) == PrimaryRoute::NoQuorum {
-                    return sleep(NO_QUORUM_PAUSE).await;
+            while cluster.slot_table.owners().is_any_settling() || waits(Class::Update) {
+                if cluster.primary.lacks_quorum() {
+                    return sleep(DECISION_PAUSE).await;
                 }
                 sleep(SETTLING_PAUSE).await;
+            }
+            if waits(Class::Decision) || cluster.slot_table.route_of_unreleased().is_some() {
+                sleep(DECISION_PAUSE).await;
             }
         };
         self.finish(flag::AWAITS_REPLY, settled).await

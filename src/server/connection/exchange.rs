@@ -8,19 +8,21 @@ use headcount_base::{MonoMs, NodeId};
 use headcount_command::request::forwarding::{Holder, Part};
 use headcount_command::request::merge::NOTHING_DONE;
 use headcount_node::clients::flag;
-use headcount_node::{Cluster, Listing, Preference, Presence, Unblock};
+use headcount_node::{Listing, Preference, Presence, Unblock};
 use headcount_replication::Owners;
 use headcount_replication::forwarding::{Retries, TargetSearch, pause_before_hop_ms};
 use headcount_resp::{ErrorCode, Protocol};
 use std::future::poll_fn;
 use std::rc::Rc;
-use std::sync::Arc;
 use std::sync::atomic::Ordering::{Relaxed, SeqCst};
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
 pub(super) const UNKNOWN: &str = "UNKNOWN the node that has the keys has not answered. The command may or may not \
      take effect; with a ONCE token it is safe to repeat it";
+
+/// Why a request has been forwarded too often.
+const CIRCLING: &str = "the nodes disagree on which of them has the keys";
 
 /// A channel on which the client's requests are forwarded. The target keeps the client's state as
 /// long as the channel is open.
@@ -95,12 +97,12 @@ impl Connection<'_> {
             let pause = sleep(Duration::from_millis(pause_ms));
             Box::pin(self.finish(flag::AWAITS_REPLY, pause)).await?;
         }
-        let state = match self.shared.links.find(owners, part.group, self.preference()) {
-            _ if pause_ms.is_none() => {
-                Err(ExchangeFailure::NotExecuted(self.why_circling().into()))
+        let state = match self.shared.links.find(owners, part.group, self.preference(&part, 0)) {
+            _ if pause_ms.is_none() => Err(ExchangeFailure::NotExecuted(CIRCLING.into())),
+            Some(link) if !part.calls_functions && self.drain_needed_by(&part).is_none() => {
+                Ok(self.channel_on(&link))
             }
-            Some(link) if !part.calls_functions && !part.is_mixed => Ok(self.channel_on(&link)),
-            _ => Box::pin(self.reach(owners, &part, self.shared.links.begin_search())).await?,
+            _ => Box::pin(self.reach(owners, (&part, 0), self.shared.links.begin_search())).await?,
         };
         let state = match (self.former_handle(part.group, &state), state) {
             (Some(former), Ok(next)) => Ok(Box::pin(self.hand_over(former, next)).await?),
@@ -109,12 +111,26 @@ impl Connection<'_> {
         Ok(Exchange { part, next: 0, state, retries: Retries::default(), ticket: None })
     }
 
-    /// Under `single-server-view`, a client with a cache reads from the primary. A second hop would
-    /// empty its cache each time.
-    fn preference(&self) -> Preference {
+    /// What the target of a part depends on, whose piece with the index `next` is sent first.
+    fn preference(&self, part: &Part, next: usize) -> Preference {
+        // Under `single-server-view`, a client with a cache reads from the primary. A second hop
+        // would empty its cache each time.
         let wants_primary =
             self.session.client.has(flag::TRACKING) && self.shared.node.single_server.is_on();
-        Preference { origin: self.session.forwarding.origin, wants_primary }
+        let has_fallback = part.pieces.get(next).is_some_and(|piece| piece.has_fallback);
+        Preference { origin: self.session.forwarding.origin, wants_primary, has_fallback }
+    }
+
+    /// The drain of this node that the primary needs before it is sent a part. The primary's probe
+    /// fetches the counts of a node that is in step, but no writes of local keys.
+    fn drain_needed_by(&self, part: &Part) -> Option<u64> {
+        let (node, wrote) = (&self.shared.node, self.session.drains.wrote);
+        let cluster = node.cluster.as_ref()?;
+        if part.is_mixed {
+            return Some(cluster.progress.seen(&node.keyspace));
+        }
+        let is_left_out = || !cluster.primary.is_in_step(cluster.mono_ms());
+        (part.has_keys_by_class && wrote > 0 && is_left_out()).then_some(wrote)
     }
 
     /// The index of the handle on which the client has written to a group before the `next` channel
@@ -128,26 +144,16 @@ impl Connection<'_> {
         self.handles.iter().position(|it| it.wrote_for == Some(group) && it.channel.id != id)
     }
 
-    /// Why a request has been forwarded too often.
-    fn why_circling(&self) -> &'static str {
-        let node = &self.shared.node;
-        let is_handing_over = |it: &Arc<Cluster>| it.slot_table.slot_map().hand_overs().count() > 0;
-        match node.config().one_address.rules.quorum && node.cluster.iter().any(is_handing_over) {
-            true => "the keys are moving, and no majority of their old group has released them",
-            false => "the nodes disagree on which of them has the keys",
-        }
-    }
-
-    /// Waits for a target that can execute a part.
+    /// Waits for a target that can execute a part, from its piece with the index `next` on.
     async fn reach(
         &mut self,
         owners: &Owners,
-        part: &Part,
+        (part, next): (&Part, usize),
         search: TargetSearch,
     ) -> Result<Result<Rc<Channel>, ExchangeFailure>, End> {
         let shared = self.shared;
         loop {
-            let reach = shared.links.reach(owners, part.group, self.preference(), search);
+            let reach = shared.links.reach(owners, part.group, self.preference(part, next), search);
             let link = match self.finish(flag::AWAITS_REPLY, reach).await? {
                 Ok(link) => link,
                 Err(why) => return Ok(Err(ExchangeFailure::NotExecuted(why.into()))),
@@ -155,8 +161,7 @@ impl Connection<'_> {
             if part.calls_functions {
                 self.await_libraries(|node| Some(node) == link.target && link.is_open()).await?;
             }
-            if let Some(progress) = shared.node.progress().filter(|_| part.is_mixed) {
-                let drain = progress.seen(&shared.node.keyspace);
+            if let Some(drain) = self.drain_needed_by(part) {
                 self.await_drain(drain, |node| Some(node) == link.target && link.is_open()).await?;
             }
             if link.is_open() {
@@ -181,10 +186,19 @@ impl Connection<'_> {
         self.await_drain(cluster.functions_drain.load(SeqCst), is_meant).await
     }
 
-    /// Holds the replies to a mixed round back until its origin has the client's writes.
+    /// Whether the client's own node lacks writes that this node has made for the client since the
+    /// last call. A probe has usually brought them there.
+    pub(super) fn is_origin_behind(&mut self) -> bool {
+        let (wrote, origin) = (self.session.drains.wrote, self.session.forwarding.origin);
+        std::mem::replace(&mut self.origin_drain, wrote) != wrote
+            && origin
+                .zip(self.shared.node.progress())
+                .is_some_and(|(it, progress)| progress.lacks(it, wrote))
+    }
+
+    /// Holds the replies back until the client's own node has the client's writes (D2).
     pub(super) async fn await_origin(&mut self) -> Result<(), End> {
-        let forwarding = &self.session.forwarding;
-        let Some(origin) = forwarding.origin.filter(|_| forwarding.is_mixed) else { return Ok(()) };
+        let Some(origin) = self.session.forwarding.origin else { return Ok(()) };
         self.held = std::mem::take(&mut self.shared.io_buffers.borrow_mut().replies.bytes);
         self.await_drain(self.session.drains.wrote, |node| node == origin).await?;
         self.put_back_held();
@@ -271,7 +285,8 @@ impl Connection<'_> {
             if with_scripts { (&part.scripts[..], &[][..]) } else { (&[][..], &part.scripts[..]) };
         sent.iter().for_each(|script| channel.send_script(script));
         let context = self.context(has_watch || self.is_watched_on(channel));
-        let context = ForwardingContext { is_mixed: part.is_mixed, ..context };
+        let context =
+            ForwardingContext { is_mixed: part.is_mixed || part.has_keys_by_class, ..context };
         exchange.ticket.iter().for_each(|ticket| channel.send_ticket(ticket.id));
         channel.send_round(&context, needed, part.bytes_from(*next));
         if pieces.iter().any(|piece| piece.writes) {
@@ -297,7 +312,7 @@ impl Connection<'_> {
         search: TargetSearch,
     ) -> Result<(), End> {
         self.finish(flag::AWAITS_REPLY, sleep(Duration::from_millis(pause_ms))).await?;
-        exchange.state = self.reach(owners, &exchange.part, search).await?;
+        exchange.state = self.reach(owners, (&exchange.part, exchange.next), search).await?;
         self.send_part(exchange, false, false);
         Ok(())
     }

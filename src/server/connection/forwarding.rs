@@ -8,10 +8,9 @@ use super::exchange::{Exchange, ExchangeFailure, UNKNOWN};
 use super::{Connection, End, WRITE_BYTES};
 use crate::link::ChannelEvent;
 use headcount_command::request::forwarding::{
-    Forwarded, ForwardingRound, Holder, Last, Parts, may_write,
+    Forwarded, ForwardingRound, Holder, Last, Parts, is_blocking_pop, may_write,
 };
 use headcount_command::request::merge::{NOTHING_DONE, error_text, is_error};
-use headcount_command::request::undo::is_blocking_pop;
 use headcount_command::table::{Needs, Route};
 use headcount_command::{ABORTED_BECAUSE, After, Batch};
 use headcount_node::Unblock;
@@ -73,7 +72,9 @@ impl Connection<'_> {
             flight.out.extend_from_slice(own.get(position..copied).unwrap_or_default());
             let is_last = index + 1 == requests.len();
             let may_wait = is_last && matches!(flight.last, Last::Blocking);
-            if flight.out.len() >= WRITE_BYTES || may_wait {
+            // The counts before a round do not wait for it. A transaction's QUEUED can.
+            let has_counts = index == 0 && copied > 0 && !request.entry.is_exec();
+            if flight.out.len() >= WRITE_BYTES || may_wait || has_counts {
                 self.flush(&mut flight.out).await?;
             }
             let start = flight.out.len();
@@ -147,7 +148,7 @@ impl Connection<'_> {
         (request, may_wait): (&Forwarded, bool),
     ) -> Result<(), End> {
         let (start, mut progress) = (flight.out.len(), PieceReplies::default());
-        let watched_on = flight.watched_on();
+        let (watched_on, may_end_early) = (flight.watched_on(), flight.may_end_early());
         loop {
             let exchange = &mut flight.exchanges[part];
             let channel = match &exchange.state {
@@ -168,6 +169,7 @@ impl Connection<'_> {
                 }
                 Some(ChannelEvent::Reply) => {}
                 None if may_wait => self.await_blocked(&channel, &mut progress.unblocked).await?,
+                None if may_end_early && self.gives_up(exchange) => channel.abandon(),
                 None => self.await_more(&channel, flight.held_bytes + flight.out.len()).await?,
                 Some(ChannelEvent::NeedsScripts) => {
                     self.send_part(exchange, watched_on.is_some(), true)
@@ -193,6 +195,16 @@ impl Connection<'_> {
             ticket.settle(&flight.out[start..], progress.unblocked.is_some());
         }
         progress.unblocked.map_or(Ok(()), |how| self.unblock(how, &mut flight.out, start))
+    }
+
+    /// Whether this node stops waiting for its primary's replies, and runs the rest of a part itself
+    /// (D6).
+    fn gives_up(&self, Exchange { part, next, state, .. }: &Exchange) -> bool {
+        let rest = part.pieces.get(*next..).unwrap_or_default();
+        self.shared.node.cluster.as_ref().is_some_and(|cluster| cluster.primary.is_unserved())
+            && state.as_ref().is_ok_and(|channel| channel.link.target.is_some())
+            && rest.first().is_some_and(|piece| piece.has_fallback)
+            && rest.iter().all(|piece| piece.is_repeatable)
     }
 
     /// Handles the end of a part's channel. Breaks if `request` needs no further reply.
@@ -371,6 +383,12 @@ impl Flight {
         }
     }
 
+    /// Whether requests may be sent again although their channel is open. A blocked request or a
+    /// watch cannot, because it depends on its channel.
+    fn may_end_early(&self) -> bool {
+        matches!(self.last, Last::Ordinary | Last::Transaction { watched_on: None, .. })
+    }
+
     /// Describes the remaining pieces of a part, of which the first does not block.
     fn unanswered(&self, part: usize) -> Unanswered {
         let Exchange { part, next, .. } = &self.exchanges[part];
@@ -378,8 +396,10 @@ impl Flight {
             Last::Transaction { watched_on: Some(_), .. } => Unanswered::WatchedExec,
             // A blocked request is the last of its part, and may have begun to wait.
             Last::Blocking => Unanswered::Writes,
-            _ if part.pieces.iter().skip(*next).any(|piece| piece.writes) => Unanswered::Writes,
-            _ => Unanswered::Reads,
+            _ if part.pieces.iter().skip(*next).all(|it| it.is_repeatable) => {
+                Unanswered::Repeatable
+            }
+            _ => Unanswered::Writes,
         }
     }
 

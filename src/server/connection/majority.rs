@@ -1,9 +1,13 @@
-//! Holds the replies of a primary back until a majority has what they show (`primary-quorum`).
+//! The two waits of a connection on the primary. Before an update or decision, it waits for the
+//! counts of the other nodes (D1). Before its reply, it waits until a majority and all nodes in step
+//! have what the reply shows (D2). One probe ends both kinds of wait.
 
 use super::{Connection, End, Stop};
-use headcount_command::After;
+use headcount_command::{After, Counts};
+use headcount_node::Receipts;
 use headcount_node::clients::flag;
 use headcount_replication::QuorumOutcome;
+use headcount_replication::forwarding::Class;
 use headcount_resp::ReplyScanner;
 use std::sync::atomic::Ordering::Relaxed;
 use std::task::{Context, Poll, Waker};
@@ -26,7 +30,7 @@ impl Connection<'_> {
     pub(super) async fn defer_or_confirm(&mut self, stop: &mut Stop) -> Result<(), End> {
         let goes_on = self.may_defer()
             && match stop {
-                Stop::Full => true,
+                Stop::Full => !self.wants_counts(),
                 Stop::After => matches!(self.session.after, After::AwaitScript { .. }),
                 Stop::Starved => self.read_ahead()?.is_some_and(|count| count > 0),
                 Stop::Paused { .. } | Stop::Broken => false,
@@ -89,8 +93,38 @@ impl Connection<'_> {
         Ok(Some(count))
     }
 
+    /// Whether the next request cannot run until a probe has fetched the counts of the other nodes.
+    pub(super) fn wants_counts(&self) -> bool {
+        self.session.drains.counts.get() == Counts::Wanted
+    }
+
+    /// Waits for a probe, before which the other nodes send all that they have counted. If none is
+    /// confirmed, the next request is routed again, because nothing of it was executed.
+    pub(super) async fn await_counts(&mut self) -> Result<(), End> {
+        let shared = self.shared;
+        let Some(cluster) = &shared.node.cluster else { return Ok(()) };
+        let outcome = shared.outcomes.since(cluster, cluster.progress.ticket(), Class::Update);
+        let outcome = self.finish(flag::AWAITS_REPLY, outcome).await?;
+        self.note_probe(outcome);
+        if outcome == QuorumOutcome::Unknown {
+            self.await_settled().await?;
+        }
+        Ok(())
+    }
+
+    /// Records the outcome of a probe from after the arrival of all buffered requests.
+    fn note_probe(&self, outcome: QuorumOutcome) {
+        let is_confirmed = outcome == QuorumOutcome::Confirmed;
+        self.session.drains.counts.set(if is_confirmed {
+            Counts::Fetched
+        } else {
+            Counts::Missing
+        });
+    }
+
     /// Waits for the outcome of the commands that the session has executed as the primary. If that
-    /// is unknown, the connection ends without their replies, as if the node had failed.
+    /// of a decision is unknown, the connection ends without replies, as if the node had failed.
+    /// Updates are answered in any case, because they need no primary (D6).
     pub(super) async fn await_majority(&mut self) -> Result<(), End> {
         let (shared, first) = (self.shared, self.session.drains.as_primary.take());
         let Some((cluster, first)) = shared.node.cluster.as_ref().zip(first) else { return Ok(()) };
@@ -105,15 +139,22 @@ impl Connection<'_> {
         }
         let spare = shared.io_buffers.borrow_mut().replies.spare();
         let replies = std::mem::replace(&mut shared.io_buffers.borrow_mut().replies.bytes, spare);
-        let outcome = shared.outcomes.since(cluster, first);
+        let class = self.session.drains.class.get();
+        let outcome = shared.outcomes.since(cluster, first, class);
         self.note_held(replies.len());
         let outcome = self.finish(flag::AWAITS_REPLY, outcome).await?;
         self.note_held(0);
-        if outcome == QuorumOutcome::Unknown || self.has_given_up_pops(&replies)? {
+        self.note_probe(outcome);
+        shared.node.release_messages();
+        let receipts = Receipts::take();
+        if outcome == QuorumOutcome::Unknown && class == Class::Decision
+            || self.has_given_up_pops(&replies)?
+        {
             return Err(self.close().await);
         }
         self.give_verdicts(false);
         shared.io_buffers.borrow_mut().replies.put_back(replies);
+        self.await_receipts(receipts).await;
         Ok(())
     }
 

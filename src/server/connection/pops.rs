@@ -5,8 +5,8 @@ use super::Connection;
 use super::exchange::{Exchange, UNKNOWN};
 use crate::link::ServedChannel;
 use headcount_base::NodeId;
+use headcount_command::After;
 use headcount_command::request::merge::{error_text, is_error};
-use headcount_command::{After, Args};
 use headcount_node::{Listings, Node};
 use headcount_replication::Owners;
 use headcount_replication::forwarding::Verdict;
@@ -47,7 +47,7 @@ impl Drop for PopTicket {
         let (Some(cluster), Some(is_missed)) = (&self.node.cluster, self.is_missed) else { return };
         let verdict = Verdict { ticket: self.id, is_missed, hops: 0 };
         let (group, now_ms) = (self.owners.name(self.group), cluster.now().mono_ms);
-        self.node.pops.with(|ledger| ledger.queue(group, verdict, now_ms));
+        self.node.pops.with(|verdicts| verdicts.queue(group, verdict, now_ms));
     }
 }
 
@@ -69,19 +69,9 @@ impl Connection<'_> {
         let After::AwaitKeys { waiter, .. } = &self.session.after else { return None };
         let waiter = waiter.clone();
         let served = self.session.stop_waiting(&self.shared.node.keyspace)?;
-        match (served.as_primary, self.stream.channel()) {
-            (Some(_), _) => {
-                let (keyspace, ticket) = (&self.shared.node.keyspace, waiter.requester.pop_ticket);
-                self.session.forwarding.note_pop(keyspace, ticket);
-            }
-            (None, Some(channel)) => {
-                channel.keep_pop(
-                    self.session.db,
-                    Args::of(&waiter.requester.request),
-                    &served.reply,
-                );
-            }
-            (None, None) => {}
+        if served.as_primary.is_some() {
+            let (keyspace, ticket) = (&self.shared.node.keyspace, waiter.requester.pop_ticket);
+            self.session.forwarding.note_pop(keyspace, ticket);
         }
         Some(served)
     }
@@ -92,10 +82,10 @@ impl Connection<'_> {
         let Some(cluster) = node.cluster.as_ref().filter(|_| !tickets.is_empty()) else { return };
         let (config, now_ms) = (node.config(), cluster.now().mono_ms);
         tickets.dedup();
-        node.pops.with(|ledger| {
+        node.pops.with(|verdicts| {
             for ticket in tickets.drain(..) {
                 let verdict = Verdict { ticket, is_missed, hops: 0 };
-                ledger.queue(&config.cluster_member.group, verdict, now_ms);
+                verdicts.queue(&config.cluster_member.group, verdict, now_ms);
             }
         });
     }

@@ -8,7 +8,7 @@ use super::{Connection, End, add};
 use crate::io_buffers::append_input;
 use crate::link::ServedChannel;
 use headcount_base::NodeId;
-use headcount_command::{After, Drains, SHUTDOWN_REFUSED, ScriptRequest};
+use headcount_command::{After, Counts, Drains, SHUTDOWN_REFUSED, ScriptRequest};
 use headcount_config::AppendFsync;
 use headcount_node::clients::flag;
 use headcount_node::{Disk, Met, Unblock};
@@ -164,8 +164,7 @@ impl Connection<'_> {
         }
         self.session.drains.wrote = self.session.drains.wrote.max(done.drains.wrote);
         self.session.drains.dumped = self.session.drains.dumped.max(done.drains.dumped);
-        self.session.drains.note_as_primary(done.drains.as_primary.get());
-        self.await_origin().await?;
+        self.session.drains.note_as_primary(done.drains.class.get(), done.drains.as_primary.get());
         self.put_back_deferred();
         if !silent {
             self.shared.io_buffers.borrow_mut().replies.bytes.extend_from_slice(&done.reply);
@@ -236,7 +235,6 @@ impl Connection<'_> {
             self.wait_for(flag::AWAITS_REPLY, tokio::time::sleep(FLUSH_POLL)).await?;
         }
         self.session.drains.wrote = cluster.progress.ticket();
-        self.await_origin().await?;
         if let Some(disk) = node.disk().filter(|_| saves) {
             self.await_disk().await?;
             let number = disk.snapshots.request_another();
@@ -284,8 +282,8 @@ impl Connection<'_> {
         overrun.is_some() && overrun == self.shared.node.keyspace.locks.held_up_by()
     }
 
-    /// Holds the replies back until the writes that they reveal are on disk and, under
-    /// `primary-quorum`, on a majority.
+    /// Holds the replies back until the writes that they reveal are on disk. Replies of a primary
+    /// also wait for its followers, and for the client's own node.
     ///
     /// With `appendfsync always` these are all writes that the client made or can have seen; all
     /// that wait share one fsync. While the disk fails, only clients that have written wait, so
@@ -295,6 +293,9 @@ impl Connection<'_> {
     pub(super) async fn await_disk(&mut self) -> Result<(), End> {
         if self.session.drains.as_primary.get().is_some() {
             Box::pin(self.await_majority()).await?;
+        }
+        if self.session.forwarding.is_mixed && self.is_origin_behind() {
+            Box::pin(self.await_origin()).await?;
         }
         let Some(disk) = self.shared.node.disk() else { return Ok(()) };
         disk.sync_if_grown();
@@ -359,6 +360,7 @@ impl Connection<'_> {
     pub(super) fn keep(&mut self, count: usize) {
         add(&self.session.client.activity.read_bytes, count);
         self.shared.thread_stats.read(count);
+        self.session.drains.counts.set(Counts::Missing);
         let input = &self.shared.io_buffers.borrow().input;
         append_input(&mut self.input, input.get(..count).unwrap_or_default(), 0);
     }

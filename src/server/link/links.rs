@@ -73,7 +73,7 @@ impl Links {
         let cluster = self.node.cluster.as_ref()?;
         let link = cluster.directory.read(|listings| {
             let target = match group {
-                Owners::OWN_PRIMARY => listings.online(cluster.primary.followed()?)?,
+                Owners::OWN_PRIMARY => listings.online(followed(cluster, preference)?)?,
                 _ => listings.target(owners.name(group), preference)?,
             };
             self.known(Some(target.node), Some(Way::to(target)))
@@ -94,7 +94,7 @@ impl Links {
         loop {
             let choice = match group {
                 Owners::OWN_GROUP => TargetChoice::ThisNode,
-                Owners::OWN_PRIMARY => choose_primary(cluster),
+                Owners::OWN_PRIMARY => choose_primary(cluster, preference),
                 _ => choose(cluster, name, preference, search),
             };
             let state = match choice {
@@ -230,11 +230,20 @@ impl Links {
                     sleep(BYPASSED).await;
                 }
             };
+            // The clients that wait for a silent primary may have to run their requests here (D6).
+            let wakes_clients = async {
+                loop {
+                    cluster.directory.until(|listings| listings.is_unserved).await;
+                    running.wake_all();
+                    cluster.directory.until(|listings| !listings.is_unserved).await;
+                }
+            };
             let reason = tokio::select! {
                 biased;
                 error = run_remote(&running, &node, &target) => error,
                 () = cluster.directory.until(is_over) => io::Error::other("it is down"),
                 () = stops_answering => broken_way(),
+                error = wakes_clients => error,
             };
             tracing::debug!("The link to node {:08x} has ended: {reason}", target.node);
         })
@@ -317,10 +326,18 @@ fn choose(
     cluster.directory.read(read)
 }
 
-/// Chooses the primary of this node's group. If this node is about to become it, the requests wait
-/// at the other end of its own link.
-fn choose_primary(cluster: &Cluster) -> TargetChoice {
-    let Some(node) = cluster.primary.followed() else { return TargetChoice::ThisNode };
+/// The node that gets the requests for this group's primary, unless this node keeps them.
+fn followed(cluster: &Cluster, preference: Preference) -> Option<NodeId> {
+    cluster
+        .primary
+        .followed()
+        .filter(|_| !(preference.has_fallback && cluster.primary.is_unserved()))
+}
+
+/// Chooses the primary of this node's group. If this node is about to become it, or has stopped
+/// waiting for it, the requests are routed again at the other end of its own link.
+fn choose_primary(cluster: &Cluster, preference: Preference) -> TargetChoice {
+    let Some(node) = followed(cluster, preference) else { return TargetChoice::ThisNode };
     let listing = cluster.directory.read(|listings| listings.online(node).cloned().map(Box::new));
     listing.map_or(TargetChoice::None(TargetState::Unusable), TargetChoice::Target)
 }

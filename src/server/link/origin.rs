@@ -158,6 +158,12 @@ impl ForwardingLink {
         Ok(())
     }
 
+    /// Has all clients that wait for replies on this link check whether they still have to.
+    pub(super) fn wake_all(&self) {
+        let channels = Vec::from_iter(self.channels.borrow().values().filter_map(Weak::upgrade));
+        channels.iter().for_each(|channel| channel.inbox.borrow_mut().wake());
+    }
+
     /// Closes the link, and ends all channels that have not ended yet.
     pub(super) fn close(&self, ending: ChannelEnd) {
         self.pipe.close();

@@ -8,11 +8,9 @@ use super::pipe::{Duplex, Pipe};
 use hashbrown::HashMap;
 use headcount_acl::{RuleContext, UnknownNames, User};
 use headcount_base::NodeId;
-use headcount_command::Args;
 use headcount_command::request::permission::catalog;
-use headcount_command::request::undo::undo_pop;
 use headcount_node::{Account, ClientHandle, Node};
-use headcount_replication::forwarding::{Undo, Verdict};
+use headcount_replication::forwarding::Verdict;
 use headcount_script::{Digest, Script};
 use std::cell::{Cell, RefCell};
 use std::future::{pending, poll_fn};
@@ -164,9 +162,9 @@ impl LinkTarget {
         let cluster = self.node.cluster.as_ref().ok_or_else(|| frame.invalid())?;
         let (config, now_ms) = (self.node.config(), cluster.now().mono_ms);
         let (verdicts, _) = frame.decode::<Vec<Verdict>>()?;
-        self.node.pops.with(|ledger| {
+        self.node.pops.with(|queue| {
             for verdict in verdicts {
-                ledger.receive(verdict, &config.cluster_member.group, now_ms);
+                queue.receive(verdict, &config.cluster_member.group, now_ms);
             }
         });
         self.pipe.send(kind::VERDICTS, frame.channel, &(), &[]);
@@ -259,16 +257,6 @@ impl ServedChannel {
     /// The ticket of the blocking pop that ends the round, if it has one.
     pub(crate) fn ticket(&self) -> Option<u64> {
         self.state.ticket.get()
-    }
-
-    /// Keeps what a request has popped, if it has a ticket, until the verdict on that arrives.
-    pub(crate) fn keep_pop(&self, db: u16, args: Args<'_>, reply: &[u8]) {
-        if let Some((ticket, cluster)) = self.ticket().zip(self.node.cluster.as_ref())
-            && let Some(request) = undo_pop(args, reply)
-        {
-            let now_ms = cluster.now().mono_ms;
-            self.node.pops.with(|ledger| ledger.keep(ticket, Undo { db, request }, now_ms));
-        }
     }
 
     /// Whether the round's last request has to stop waiting.

@@ -1,4 +1,4 @@
-//! The records of blocking pops under `primary-quorum`, by which any later primary can return the
+//! The records of blocking pops on a primary, by which any later primary can return the
 //! elements whose reply has not arrived (Q7 in docs/design/quorum.md).
 //!
 //! Three hidden keys have them, and are replicated and stored like any key:
@@ -123,7 +123,8 @@ impl PopRecords<'_> {
         let record = pop_record(&open(hash), hash, ticket);
         _ = open(hash).edit_hash(hash, Missing::Skip, |all| all.remove(&field));
         let mut elements = PoppedElement::decode_all(&record).unwrap_or_default();
-        elements.retain(|it| self.keyspace.quorum_keys.contains(&it.key) && may_return(it));
+        elements
+            .retain(|it| self.keyspace.quorum_keys.tenure_of(&it.key).is_some() && may_return(it));
         let is_wanted =
             |it: &PoppedElement| is_planted!(ReturnedTwice) || !self.is_removed_since(it, now_ms);
         // The record can arrive before the removal. While the key is locked, no command can pop the

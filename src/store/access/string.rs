@@ -70,7 +70,7 @@ impl Keys<'_> {
             entry.has_superseded() || entry.is_past(now_ms) || entry.key().is_some()
         };
         if self.keyspace.has_peers()
-            && !self.keyspace.quorum_keys.contains(key.name)
+            && !self.keyspace.quorum_keys.is_exclusive(key.name)
             && self.shard_mut(key).find(key.hash, key.name).is_some_and(may_have_expired)
         {
             self.change(key, |entry, write| {

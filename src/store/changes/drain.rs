@@ -324,7 +324,7 @@ impl Peers<'_> {
             return entry.can_omit_other_counts();
         }
         // A majority has to have all counts that a reply of the primary has included.
-        let is_relayed = || keyspace.quorum_keys.contains(&entry.name);
+        let is_relayed = || keyspace.quorum_keys.is_exclusive(&entry.name);
         match *entry.state {
             State::Hash(_) => Derived::History.may_name(&entry.name) || !is_relayed(),
             // A counter with a deadline may have expired on a peer, which then needs all its cells.

@@ -50,8 +50,8 @@ pub enum Readers {
     /// Clients may have read the key, so a stream records the entries that arrive after ones with
     /// higher ids.
     Possible,
-    /// As `Possible`, and this node serves the key under `primary-quorum`. So no write that is new
-    /// here was acknowledged.
+    /// As `Possible`, and this node serves the key of `primary-prefix` with a quorum. So no write
+    /// that is new here was acknowledged.
     OfQuorum,
     /// The key is being copied from another group. A delta can overtake the rest of the key then,
     /// which must not change the order in which a stream is read.
@@ -91,7 +91,7 @@ impl Keyspace {
             // Opening the key deletes what preceded the flush.
             self.open_while_blocked(&[key], Mode::Exclusive, now_ms);
         }
-        let is_served = readers == Readers::Possible && self.quorum_keys.contains(key.name);
+        let is_served = readers == Readers::Possible && self.quorum_keys.is_exclusive(key.name);
         let readers = if is_served { Readers::OfQuorum } else { readers };
         let in_place = || {
             let mut shard = self.shard(self.lock_of(key)).write();

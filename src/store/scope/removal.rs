@@ -78,11 +78,13 @@ impl<'k> Keys<'k> {
         visible.unwrap_or(false)
     }
 
-    /// Precedes a deletion. Under `primary-quorum`, a SET that this node has not seen was never
-    /// acknowledged. It must not undo a logout, so the string gets a later tag first.
+    /// Precedes a deletion. If this node is a primary with a quorum, no majority has acknowledged a
+    /// SET that it has not seen. That SET must not undo a logout, so the string gets a later tag
+    /// first.
     #[inline]
     pub(crate) fn outrank_unseen_strings(&mut self, key: KeyRef<'_>) {
-        if self.keyspace.quorum_keys.contains(key.name)
+        if self.keyspace.quorum_keys.tenure_of(key.name).is_some_and(|it| it.has_quorum)
+            && self.keyspace.has_peers()
             && matches!(self.kind(key), Ok(Some(Kind::String)))
         {
             self.set_string(key, b"", Deadline::Keep);

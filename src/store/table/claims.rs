@@ -168,11 +168,6 @@ impl Claim {
         let key_head = SmallVec::from(&key.name[..key.name.len().min(HEAD_BYTES)]);
         Claim { kind, key_head, at_ms, fingerprint, is_sent: false, is_conflict: false }
     }
-
-    /// Whether the key begins with `prefix`, as far as its name is kept.
-    pub fn has_prefix(&self, prefix: &[u8]) -> bool {
-        self.key_head.starts_with(&prefix[..prefix.len().min(HEAD_BYTES)])
-    }
 }
 
 impl Claims {

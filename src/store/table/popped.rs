@@ -1,4 +1,4 @@
-//! The elements that a primary with a quorum has popped or removed since the last drain, which
+//! The elements that a primary has popped or removed since the last drain, which
 //! writes them to `access::pop_records`.
 
 use super::Keyspace;

@@ -97,10 +97,6 @@ fn take_steps(options: &ScaleOptions) -> Result<(), ScaleError> {
 fn next_step(options: &ScaleOptions, was_spread: &mut bool) -> Result<ScaleStep, ScaleRefusal> {
     let ScaleOptions { login, phase, to, .. } = options;
     match phase {
-        // A change that stops no node must be possible while the cluster is down: it may repair it.
-        ScalePhase::Prepare { from } if from.iter().all(|node| to.contains(node)) => {
-            Ok(ScaleStep::Done)
-        }
         ScalePhase::Prepare { from } => steps::prepare(&Survey::of(from, login), from, to),
         ScalePhase::Finish { among } => {
             steps::finish(&Survey::of(to, login), to, among, was_spread)

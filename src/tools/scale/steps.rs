@@ -46,10 +46,18 @@ pub(crate) fn prepare(
     from: &[PlannedNode],
     to: &[PlannedNode],
 ) -> Result<ScaleStep, ScaleRefusal> {
+    let (staying, leaving): (Vec<&PlannedNode>, Vec<&PlannedNode>) =
+        from.iter().partition(|node| to.contains(node));
+    if let Some(wait) = staying.iter().find_map(|it| await_majority(survey, &it.group, &staying)) {
+        return Ok(wait);
+    }
+    // A change that removes no node must be possible while the cluster is down: it may repair it.
+    if leaving.is_empty() {
+        return Ok(ScaleStep::Done);
+    }
     if survey.reports.is_empty() {
         return Ok(await_answer(survey));
     }
-    let leaving: Vec<&PlannedNode> = from.iter().filter(|node| !to.contains(node)).collect();
     let (up, down): (Vec<String>, Vec<String>) =
         leaving.iter().map(|it| it.address.clone()).partition(|it| survey.report_at(it).is_some());
     down.iter().try_for_each(|address| refuse_voter(survey, address))?;
@@ -92,6 +100,21 @@ pub(crate) fn finish(
         Some((report, peer)) => Ok(remove(survey, report, peer, to)),
         None => spread(survey, to, was_spread),
     }
+}
+
+/// Waits while the restart of the nodes that stay would cost a group its majority. The orchestrator
+/// begins with the last node of the group, whatever the state of the others. A group of two needs
+/// no wait, because a node that shuts down leaves its voters.
+fn await_majority(survey: &Survey, group: &str, staying: &[&PlannedNode]) -> Option<ScaleStep> {
+    let nodes = Vec::from_iter(staying.iter().filter(|node| node.group == group));
+    let last = survey.report_at(&nodes.last()?.address)?;
+    let down = Vec::from_iter(nodes.iter().filter(|it| survey.report_at(&it.address).is_none()));
+    let has_bare_majority = nodes.len() - down.len() == nodes.len() / 2 + 1;
+    let awaited = &down.first().filter(|_| last.needs_majority && has_bare_majority)?.address;
+    Some(ScaleStep::Wait(format!(
+        "the node at {awaited} to be back, because a restart of another node would cost group \
+         '{group}' its majority"
+    )))
 }
 
 fn has_group(nodes: &[PlannedNode], group: &str) -> bool {

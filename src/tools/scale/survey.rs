@@ -32,6 +32,8 @@ pub(crate) struct NodeReport {
     /// The address under which the node was asked.
     pub(crate) address: String,
     pub(crate) is_leaving: bool,
+    /// Whether the node's group takes decisions by a majority.
+    pub(crate) needs_majority: bool,
     pub(crate) is_moving: bool,
     pub(crate) moves_wait_for: String,
     pub(crate) peers: Vec<SurveyedPeer>,
@@ -99,6 +101,7 @@ fn report_of(address: &str, login: &Login) -> Result<NodeReport, RemoteError> {
     Ok(NodeReport {
         address: address.to_owned(),
         is_leaving: field(&info, "leaving") == "1",
+        needs_majority: !field(&info, "primary_voters").is_empty(),
         is_moving: field(&info, "slots_moving") != "0",
         moves_wait_for: field(&info, "moves_wait_for").to_owned(),
         peers: numbered(&info, "peer").map(member).collect(),

@@ -30,8 +30,8 @@ impl Mesh {
         config.apply("primary-prefix", &["*"]).expect("a directive");
         self.now_ms += 1_000;
         let first_stamp = self.nodes[node].stamp(self.now_ms);
-        let tenure = ServedTenure { first_stamp, is_in_doubt: true };
-        self.nodes[node].quorum_keys.serve(&config.one_address.primary_prefixes, tenure);
+        let tenure = ServedTenure { first_stamp, is_in_doubt: true, has_quorum: true };
+        self.nodes[node].quorum_keys.serve(&config.one_address.levels, tenure);
     }
 
     fn pop_jobs(&self, node: usize, end: End, count: usize, ticket: Option<u64>) {

@@ -13,6 +13,7 @@ mod user_token;
 
 use crate::registry::CommandEntry;
 use crate::request::refusal::{Refusal, resolve};
+use crate::table::class::{Class, ClassRule};
 use crate::table::{Command, Flags, KeyPositions, KeySpec, Reach, Route};
 use crate::{Args, Call, CommandError, ResolvedRequest, request::permission};
 use counted::Counting;
@@ -24,6 +25,7 @@ use user_token::UserToken;
 
 pub(crate) const ONCE: Command = Command {
     name: "once",
+    class: ClassRule::DECISION.unless(class_of_command),
     arity: -3,
     flags: Flags::WRITE.or(Flags::DENYOOM).or(Flags::NOSCRIPT).or(Flags::MOVABLEKEYS),
     keys: &[KeySpec { place: KeyPositions::Nested { at: 2 }, access: &["RW"] }],
@@ -48,6 +50,16 @@ const NO_MEMORY: CommandError = CommandError::fixed(
 /// A longer reply gives its token keys of its own, so that it is not sent again with each later
 /// token of a page.
 const PAGED_REPLY_BYTES_MAX: usize = 256;
+
+/// Returns the class of the command within a request.
+fn class_of_command(args: Args<'_>, now_ms: u64) -> Option<Class> {
+    let (_, request) = retention::split(args).ok()?;
+    // ONCE writes its token even if the command only reads.
+    Some(match command(request).ok()?.command.class_of(request, now_ms) {
+        Class::Read => Class::Update,
+        class => class,
+    })
+}
 
 fn once(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let args = call.args;

@@ -4,6 +4,7 @@ mod lookup;
 mod order;
 
 use crate::shared::sort_options::{self, By, SortOptions};
+use crate::table::class::{ClassRule, read_unless_any};
 use crate::table::{Command, Flags, KeyPositions, KeySpec, Reach, Route};
 use crate::{Call, CommandError, ResolvedRequest, registry, request::permission};
 use headcount_base::{hash_tag, key_slot};
@@ -12,6 +13,7 @@ use std::ops::Range;
 
 pub(crate) const SORT: Command = Command {
     name: "sort",
+    class: ClassRule::DECISION.unless(|it, _| read_unless_any(it.from(2), &["store"])),
     arity: -2,
     flags: Flags::WRITE.or(Flags::DENYOOM).or(Flags::MOVABLEKEYS),
     keys: &[

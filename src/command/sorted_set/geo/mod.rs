@@ -10,6 +10,7 @@ mod search;
 mod units;
 
 use super::{GROW, READ, READS, UPDATES};
+use crate::table::class::{ClassRule, decision_if_any, read_unless_any};
 use crate::table::{Command, CommandGroup, Flags, KeyPositions, KeySpec, Route};
 use query::Form;
 
@@ -44,6 +45,8 @@ const RADIUS_COMPLEXITY: &str =
 pub(crate) const ROWS: &[Command] = &[
     Command {
         name: "geoadd",
+        class: ClassRule::OVERWRITE
+            .unless(|it, _| decision_if_any(it.from(2).first(2), &["nx", "xx"])),
         arity: -5,
         flags: GROW,
         keys: UPDATES,
@@ -91,6 +94,8 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "georadius",
+        class: ClassRule::DECISION
+            .unless(|it, _| read_unless_any(it.from(5), &["store", "storedist"])),
         arity: -6,
         flags: GROW_MOVABLE,
         keys: &reads_and_stores(6),
@@ -118,6 +123,8 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "georadiusbymember",
+        class: ClassRule::DECISION
+            .unless(|it, _| read_unless_any(it.from(5), &["store", "storedist"])),
         arity: -5,
         flags: GROW_MOVABLE,
         keys: &reads_and_stores(5),

@@ -8,6 +8,7 @@ mod show;
 mod store;
 
 use super::{BASE, GROW, READ, READ_FAST, READS, REMOVES, STORES};
+use crate::table::class::ClassRule;
 use crate::table::{Command, Flags};
 use bounds::By;
 use options::Preset;
@@ -126,6 +127,7 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "zremrangebyscore",
+        class: ClassRule::UPDATE,
         arity: 4,
         flags: WRITE,
         keys: REMOVES,
@@ -138,6 +140,7 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "zremrangebyrank",
+        class: ClassRule::UPDATE,
         arity: 4,
         flags: WRITE,
         keys: REMOVES,
@@ -150,6 +153,7 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "zremrangebylex",
+        class: ClassRule::UPDATE,
         arity: 4,
         flags: WRITE,
         keys: REMOVES,

@@ -38,6 +38,11 @@ impl PeerState {
         self.heard_ms
     }
 
+    /// When a batch, or a part of a large frame, last arrived on the current connection.
+    pub(crate) fn data_ms(&self) -> Option<MonoMs> {
+        self.incoming.as_ref()?.data_ms
+    }
+
     /// The peer's candidacy, without the time that changes in each notice.
     pub(crate) fn candidacy(&self) -> Option<Candidacy> {
         self.candidacy.map(|it| Candidacy { served_ms: 0, ..it })

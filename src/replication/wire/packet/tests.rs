@@ -3,6 +3,7 @@
 use super::{PREFIXES, split_prefix};
 use crate::slot_map::SlotMap;
 use crate::wire::Place;
+use crate::wire::message::TrailingField;
 use crate::wire::*;
 use headcount_base::{NodeId, Replica, Stamp, UnixMs};
 use proptest::prelude::*;
@@ -258,7 +259,9 @@ fn of_the_primary() -> [(Packet<'static>, &'static str); 9] {
         needs: vector(9),
         voters: Some(voters),
         counts: true,
+        lease_end_ms: TrailingField(8),
     };
+    let request = TrailingField(LeaseRequest { sent_ms: 6, seq: 7 });
     [
         (
             Packet::Notice(Notice { candidacy: candidacy(), ..notice(Service::Loading, 0) }),
@@ -270,9 +273,12 @@ fn of_the_primary() -> [(Packet<'static>, &'static str); 9] {
         ),
         (
             Packet::Quorum(QuorumMessage::Probe(probe.into())),
-            "f8f8f8f8f8 01 05 01 02 03 01070209 0103020101010700 01",
+            "f8f8f8f8f8 01 05 01 02 03 01070209 0103020101010700 01 08",
         ),
-        (Packet::Quorum(QuorumMessage::Confirm { vote: 5, drain: 1 }), "f8f8f8f8f8 02 05 01"),
+        (
+            Packet::Quorum(QuorumMessage::Confirm { vote: 5, drain: 1, request }),
+            "f8f8f8f8f8 02 05 01 0607",
+        ),
         (
             Packet::Quorum(QuorumMessage::Release {
                 slot_map: 5,
