@@ -215,8 +215,10 @@ groups:
         for: 30s
         labels: { severity: critical }
         annotations:
-          summary: "Nodes of group {{ $labels.group }} in {{ $labels.job }} refuse the keys of primary-prefix"
-          description: "They reach no primary that a majority follows. Start the other nodes, or repair the network."
+          summary: "Nodes of group {{ $labels.group }} in {{ $labels.job }} have no majority, and refuse decisions"
+          description: >-
+            They count, read and update, but refuse SET NX, pops, scripts and the keys of primary-prefix. Start the other nodes, or
+            repair the network.
       - alert: HeadcountTwoPrimaries
         expr: |
           sum by (job, namespace, app_kubernetes_io_instance, group) (
@@ -226,7 +228,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "Group {{ $labels.group }} in {{ $labels.job }} has several primaries"
-          description: "Jobs, ids and locks can be given out twice. Repair the network. primary-quorum prevents this."
+          description: "Jobs, ids and locks can be given out twice. Repair the network. The default, primary-quorum yes, prevents this."
       # A rolling restart causes up to one failover for each node.
       - alert: HeadcountFailovers
         expr: |

@@ -10,7 +10,7 @@ fullnameOverride: ""
 # Ending of the names that nodes announce to clients, such as cluster.local. If this and global.clusterDomain are empty, they
 # end with .svc, which the search path of a pod completes.
 clusterDomain: ""
-# Number of nodes in the group `main`. The nodes of a group hold the same keys.
+# Number of nodes in the group `main`. The nodes of a group hold the same keys. Locks, pops and scripts need a majority of them.
 replicas: 3
 # More groups, which divide the keys with `main`, such as b: { replicas: 3 }. A group may have its own `storage`,
 # `storageClassName`, `resources`, and the values from `podLabels` to `priorityClassName`. A group that is left out or has
@@ -26,11 +26,8 @@ password: ""
 clusterSecret: ""
 # Whether the nodes read both from files. With false they get flags, which images before 0.6.0 need.
 secretFiles: true
-# More directives, such as timeout: 300. Unless the application only counts, begin with these three, which make the pods
-# behind the Service act as one Redis (docs/concepts/primary.md):
-#   primary-prefix: "*"
-#   primary-quorum: yes
-#   single-server-view: yes
+# More directives, such as timeout: 300. The pods need none to act as one Redis. Ids from INCR need a primary-prefix
+# (docs/concepts/levels.md).
 config: {}
 tls:
   # Name of a Secret with the keys `tls.crt`, `tls.key` and `ca.crt`, such as one of cert-manager.
@@ -56,7 +53,8 @@ scaleTimeout: 3600
 # Whether Prometheus finds the nodes by annotations. It has to log in, as a user in `config`: docs/operate/kubernetes.md#metrics.
 prometheus: true
 # "writes": a node that refuses writes, because its disk or maxmemory is full, gets no clients. As the nodes of a group hold the same
-# data, that may be all of them at once. "reads": clients go on reading there.
+# data, that may be all of them at once. "reads": clients go on reading there. "decisions": like "writes", and a node without a majority
+# gets no clients either, although it could count.
 readyFor: writes
 storage: 10Gi
 storageClassName: null

@@ -25,6 +25,13 @@ def without_times(reply):
     return re.sub(r"\b\d{13}(-\d+)?\b", lambda match: "<id>" if match[1] else "<time>", reply)
 
 
+def matches(output, expected):
+    """An ellipsis at the end of `expected` stands for the rest of its line."""
+    output, expected = without_times(output.strip()), without_times(expected.strip())
+    rest = ".+" if expected.endswith("…") else ""
+    return re.fullmatch(re.escape(expected.removesuffix("…")) + rest, output)
+
+
 class Reader:
     def __init__(self, program, cleanup):
         self.folder = Path(cleanup.enter_context(tempfile.TemporaryDirectory(prefix="headcount-guide-", ignore_cleanup_errors=True)))
@@ -76,7 +83,7 @@ class Reader:
         deadline = time.monotonic() + (PATIENCE_S if may_lag else 0)
         while True:
             result = subprocess.run(command, cwd=self.folder, capture_output=True, text=True, timeout=PATIENCE_S, check=False)
-            if result.returncode == 0 and without_times(result.stdout.strip()) == without_times(expected.strip()):
+            if result.returncode == 0 and matches(result.stdout, expected):
                 return
             assert time.monotonic() < deadline, f"{shlex.join(command)} printed\n{result.stdout}{result.stderr}instead of\n{expected}"
             time.sleep(0.05)
