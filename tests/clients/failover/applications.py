@@ -86,9 +86,17 @@ def use_sentinel():
 
 
 def probe():
-    """Measures the failover time. It soon gives up on a connection, so that no library's backoff is included."""
+    """Measures the failover time by a decision, because counts and updates go on without a primary.
+
+    It soon gives up on a connection, so that no library's backoff is included.
+    """
     client = redis.Redis(HOST, PORT, socket_timeout=0.25, retry=Retry(ConstantBackoff(0), 0))
-    repeat(lambda number: client.incr(NAME) and note("ran", number), 0.02 / SLOWDOWN)
+
+    def step(number):
+        client.getset(NAME, number)
+        note("ran", number)
+
+    repeat(step, 0.02 / SLOWDOWN)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""Three nodes with `primary-quorum yes`, each with an address, a disk and a clock that a fault can change."""
+"""Three nodes without a prefix, each with an address, a disk and a clock that a fault can change."""
 
 import contextlib
 import http.client
@@ -10,8 +10,7 @@ from testkit import HOST, PATIENCE_S, eventually, free_port
 
 from resp import Refused
 
-FLAGS = ["--primary-prefix", "*", "--primary-quorum", "yes", "--single-server-view", "yes", "--appendonly", "yes"]
-FLAGS += ["--io-threads", 2, "--enable-debug-command", "yes", "--cluster-secret", "test", "--protected-mode", "no"]
+FLAGS = ["--appendonly", "yes", "--io-threads", 2, "--enable-debug-command", "yes", "--cluster-secret", "test", "--protected-mode", "no"]
 
 
 def expect(what, is_true):

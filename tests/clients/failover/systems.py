@@ -1,4 +1,4 @@
-"""The systems that are compared, each behind one address: three nodes with or without a quorum, and Redis with Sentinel."""
+"""The systems that are compared, each behind one address: three nodes by default or without a quorum, and Redis with Sentinel."""
 
 import contextlib
 import socket
@@ -50,13 +50,16 @@ class System:
         eventually("all servers are connected and have one primary", is_settled, CHECK_S)
         return next(server for server in self.servers if server.port in ports)
 
-    def is_whole(self):
+    def all_list(self, subcommand, expected):
+        """Whether each Sentinel lists instances with these pairs of flags and link status."""
         for port in self.sentinels:
-            listed = [*ask(port, "SENTINEL", "REPLICAS", MASTER_NAME), *ask(port, "SENTINEL", "SENTINELS", MASTER_NAME)]
-            listed = [dict(zip(fields[::2], fields[1::2], strict=True)) for fields in listed]
-            if [(each["flags"], each.get("master-link-status")) for each in listed] != [("slave", "ok")] * 2 + [("sentinel", None)] * 2:
+            listed = [dict(zip(fields[::2], fields[1::2], strict=True)) for fields in ask(port, "SENTINEL", subcommand, MASTER_NAME)]
+            if [(each["flags"], each.get("master-link-status")) for each in listed] != expected:
                 return False
         return True
+
+    def is_whole(self):
+        return self.all_list("SENTINELS", [("sentinel", None)] * 2)
 
     def keep_checking(self, check, *arguments):
         def repeat():
@@ -73,9 +76,9 @@ class Headcount(System):
     def start(self, program, folder):
         self.ready, self.lock = {}, threading.Lock()
         ports = [free_port() for _ in range(3)]
-        flags = ["--primary-prefix", "*", "--single-server-view", "yes", "--appendonly", "yes", "--io-threads", 2]
+        flags = ["--appendonly", "yes", "--io-threads", 2]
         flags += ["--cluster-node-timeout", self.timeout_ms, "--sentinel-master-name", MASTER_NAME]
-        flags += ["--primary-quorum", "yes"] if self.has_quorum else []
+        flags += [] if self.has_quorum else ["--primary-quorum", "no"]
         flags += [word for port in ports for word in ["--cluster-peer", f"127.0.0.1:{port}"]]
         for number, port in enumerate(ports):
             server = self.own(Server(f"node-{number}", program, folder / f"node-{number}", [*flags, "--cluster-port", port]))
@@ -105,8 +108,12 @@ class Headcount(System):
         server.start()
 
 
-class Quorum(Headcount):
-    """The same nodes with `primary-quorum yes`."""
+class NoQuorum(Headcount):
+    """Nodes with `primary-quorum no`."""
+
+
+class Default(Headcount):
+    """Nodes without a prefix, whose primary needs a majority."""
 
     has_quorum = True
 
@@ -134,6 +141,9 @@ class Redis(System):
             self.own(Process(name, [program, f"{name}.conf", "--sentinel"], folder)).spawn()
             self.sentinels.append(port)
         self.keep_checking(self.check)
+
+    def is_whole(self):
+        return super().is_whole() and self.all_list("REPLICAS", [("slave", "ok")] * 2)
 
     def check(self):
         master = int(ask(self.sentinels[0], "SENTINEL", "GET-MASTER-ADDR-BY-NAME", MASTER_NAME)[1])

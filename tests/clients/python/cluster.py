@@ -34,7 +34,9 @@ class Node(Server):
         peers = [f"127.0.0.1:{peer}" for peer in cluster_ports if peer != own]
         flags = ["--cluster-port", own, "--cluster-peer", *peers, "--appendfsync", "always"]
         flags += ["--cluster-node-timeout", "1000", "--cluster-group", group]
-        flags += ["--cluster-enabled", "no" if number == 0 else "yes", "--history-prefix", "recorded:"]
+        # The first node also serves clients for a single server, with the directive that cluster-clients.md gives for that.
+        flags += ["--single-server-view", "no"] if number == 0 else ["--cluster-enabled", "yes"]
+        flags += ["--history-prefix", "recorded:"]
         super().__init__("node", PROGRAM, flags)
         self.spawn()
 

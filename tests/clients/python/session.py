@@ -34,6 +34,11 @@ def refused(error, call, *args, **options):
         raise AssertionError(f"not refused: {reply!r}")
 
 
+def read_count(key):
+    """The command that reads a count. In a cluster, a plain GET may lack the last counts of the other nodes."""
+    return ["SYNCED", 60_000, "GET", key] if HAS_PEERS else ["GET", key]
+
+
 def handshake(client):
     info = client.info()
     expect(info["arch_bits"], 64)
@@ -56,7 +61,7 @@ def count_visits(client):
         thread.start()
     for thread in threads:
         thread.join()
-    expect(client.get("visits"), str(THREADS * VISITS))
+    expect(client.execute_command(*read_count("visits")), str(THREADS * VISITS))
     expect(client.decr("visits", 10), THREADS * VISITS - 10)
     expect(client.incrbyfloat("price", 1.5), 1.5)
     client.set("text", "hello")
@@ -134,7 +139,7 @@ async def asynchronously(protocol):
     pool = redis.asyncio.BlockingConnectionPool(max_connections=20, **options)
     client = redis.asyncio.Redis(connection_pool=pool)
     await asyncio.gather(*(client.incr("visits") for _ in range(200)))
-    expect(await client.get("visits"), "200")
+    expect(await client.execute_command(*read_count("visits")), "200")
     async with client.pipeline(transaction=False) as pipeline:
         expect(await pipeline.incr("visits").delete("visits").execute(), [201, 1])
     await pool.aclose()
@@ -144,9 +149,10 @@ def caching():
     """The library caches on the client's side only for a server that reports Redis 7.4 or later."""
     client, other = connect(3, cache_config=CacheConfig()), connect(3)
     other.set("cached", "old")
-    asked = other.info("commandstats").get("cmdstat_get", {}).get("calls", 0)
+    # Behind a load balancer, only the client's own node counts its reads.
+    asked = client.info("commandstats").get("cmdstat_get", {}).get("calls", 0)
     expect([client.get("cached") for _ in range(3)], ["old"] * 3)
-    expect(other.info("commandstats")["cmdstat_get"]["calls"], asked + 1)
+    expect(client.info("commandstats")["cmdstat_get"]["calls"], asked + 1)
     other.set("cached", "new")
     end = time.monotonic() + 10 * int(os.environ.get("HEADCOUNT_TESTS_SLOWNESS", "1"))
     while client.get("cached") != "new":
@@ -155,6 +161,7 @@ def caching():
     other.close()
 
 
+HAS_PEERS = bool(connect(2).info("replication").get("peers"))
 for protocol in (2, 3):
     client = connect(protocol, db=2, client_name="counter")
     client.flushall()

@@ -99,9 +99,19 @@ def after_faults(client):
         assert client.hget("spent:a", "ann") == b"100"
 
 
-def failing_node(program):
+def join_without_majority(client, output):
+    client.sadd("room:3", "eve")
+    eventually("the node refuses the worker", lambda: "NOQUORUM" in output())
+
+
+def add_local_event(client, output):
+    client.xadd(FEED, {"key": "room:3", "member": "eve", "event": "join"})
+    eventually("the worker refuses what only one node has", lambda: "No other node has confirmed" in output())
+
+
+def failing_node(program, while_cut_off, *flags):
     """The worker's node, which is the recorder, is killed. Then its next node is cut off."""
-    nodes = Nodes(program, 3, lambda node: ["--cluster-node-id", node + 1, *FLAGS])
+    nodes = Nodes(program, 3, lambda node: ["--cluster-node-id", node + 1, *FLAGS, *flags])
     with nodes as clients, worker("greet.py", FEED, clients) as output:
         clients[2].sadd("room:1", "ann")
         eventually("ann is greeted", lambda: greeted(output) and is_done(clients[0], FEED))
@@ -112,8 +122,7 @@ def failing_node(program):
         eventually("bob is greeted", lambda: len(greeted(output)) > 1 and is_done(clients[2], FEED))
 
         nodes.cut([1], [2])
-        clients[1].xadd(FEED, {"key": "room:3", "member": "eve", "event": "join"})
-        eventually("the worker refuses what only one node has", lambda: "No other node has confirmed" in output())
+        while_cut_off(clients[1], output)
         assert greeted(output) == ["room:1, ann", "room:2, bob"]
         nodes.cut([], [])
         eventually("eve is greeted", lambda: greeted(output)[2:] == ["room:3, eve"])
@@ -124,5 +133,6 @@ def check(program):
         for scenario in (code_of_the_guides, one_visit, after_faults):
             client.flushall()
             scenario(client)
-    failing_node(program)
+    failing_node(program, join_without_majority)
+    failing_node(program, add_local_event, "--local-prefix", "*")
     print("events and history: passed")

@@ -24,4 +24,12 @@ const inOneScript = new RateLimiterRedis({ storeClient: redis, keyPrefix: "once"
 const bursty = new BurstyRateLimiter(inOneScript, new RateLimiterRedis({ storeClient: redis, keyPrefix: "burst", points: 3, duration: 60 }));
 const bursts = await Promise.allSettled(Array.from({ length: 8 }, () => bursty.consume("dora")));
 expect(bursts.filter((one) => one.status === "fulfilled").length, 5);
-redis.disconnect();
+
+// Six servers of an application share one limit. Behind a load balancer, their connections reach different nodes.
+const connections = Array.from({ length: 6 }, () => redis.duplicate());
+await Promise.all(connections.map((connection) => connection.ping()));
+const limiters = connections.map((storeClient) => new RateLimiterRedis({ storeClient, keyPrefix: "shared", points: 20, duration: 30 }));
+const shared = await Promise.allSettled(Array.from({ length: 120 }, (_, number) => limiters[number % limiters.length].consume("eve")));
+expect(shared.filter((one) => one.status === "fulfilled").length, 20);
+expect((await limiters[0].get("eve")).consumedPoints, 120);
+for (const connection of [redis, ...connections]) connection.disconnect();

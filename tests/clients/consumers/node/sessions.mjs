@@ -40,15 +40,11 @@ for (let view = 1; view <= 5; view++) expect((await visit("/me", cookies[1]))[0]
 // A cookie has the session's id between "s:" and its signature.
 const ttl = await client.ttl(`sess:${decodeURIComponent(cookies[0]).match(/=s:([^.]+)/)[1]}`);
 expect(ttl > 50 && ttl <= 60, true);
-// The store lists sessions by SCAN, which shows the keys of one group only.
-const canList = process.argv[3] !== "groups";
-if (canList) expect([await store.length(), (await store.ids()).length], [3, 3]);
+expect([await store.length(), (await store.ids()).length], [3, 3]);
 expect((await visit("/logout", cookies[0]))[0], "out");
 expect((await visit("/me", cookies[0]))[0], "nobody");
-if (canList) {
-  expect((await store.all()).map((one) => one.name).sort(), ["bob", "carl"]);
-  await store.clear();
-  expect(await store.length(), 0);
-}
+expect((await store.all()).map((one) => one.name).sort(), ["bob", "carl"]);
+await store.clear();
+expect(await store.length(), 0);
 server.close();
 await client.close();

@@ -2,6 +2,7 @@
 
 import sys
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import django
 from django.conf import settings
@@ -65,10 +66,8 @@ expect(cache.decr("page", 1), 200)
 expect(0 < cache.ttl("page") <= 30, True)
 cache.set_many({f"user:{n}": {"n": n} for n in range(20)}, timeout=None)
 expect(cache.get_many(["user:3", "user:4", "nobody"]), {"user:3": {"n": 3}, "user:4": {"n": 4}})
-# These use SCAN, which shows the keys of one group only.
-if "groups" not in sys.argv:
-    expect(len(list(cache.iter_keys("user:*"))), 20)
-    expect(cache.delete_pattern("user:*"), 20)
+expect(len(list(cache.iter_keys("user:*"))), 20)
+expect(cache.delete_pattern("user:*"), 20)
 expect(cache.persist("page"), True)
 expect(cache.ttl("page"), None)
 expect(cache.touch("page", 10), True)
@@ -80,5 +79,31 @@ expect(cache.scard("online"), 2)
 expect(cache.hset("hash", "field", 5), 1)
 expect(cache.hlen("hash"), 1)
 expect(cache.get_or_set("new", lambda: 7), 7)
+
+
+def add_under_lock():
+    for _ in range(25):
+        with cache.lock("balance-lock", timeout=60, sleep=0.002):
+            cache.set("balance", cache.get("balance", 0) + 1)
+
+
+def log_in_and_out():
+    for _ in range(75):
+        login = SessionStore()
+        login["name"] = "bob"
+        login.save()
+        key = login.session_key
+        expect(SessionStore(session_key=key).get("name"), "bob")
+        login.flush()
+        expect(SessionStore().exists(key), False)
+
+
+# The threads share a pool. Behind a load balancer, the commands of one thread therefore reach different nodes.
+with ThreadPoolExecutor(4) as pool:
+    for work in add_under_lock, log_in_and_out:
+        for result in [pool.submit(work) for _ in range(4)]:
+            result.result()
+expect(cache.get("balance"), 100)
+expect(cache.keys(SessionStore.cache_key_prefix + "*"), [])
 cache.clear()
 expect(cache.get("page"), None)
