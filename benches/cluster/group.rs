@@ -5,8 +5,8 @@ use super::tools::load::Load;
 use super::tools::process;
 use super::tools::server::Server;
 use headcount_client::{Client, Reply};
-use headcount_testkit::free_port;
 use headcount_testkit::proxy::Proxy;
+use headcount_testkit::{ALL_LOCAL, free_port};
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -298,7 +298,7 @@ fn start_node(port: u16, announced: u16, seeds: &[u16], flags: &[&str]) -> io::R
     for seed in seeds {
         words.extend(["--cluster-peer".to_owned(), address(*seed)]);
     }
-    words.extend(flags.iter().map(|flag| (*flag).to_owned()));
+    words.extend(ALL_LOCAL.iter().chain(flags).map(|flag| (*flag).to_owned()));
     Server::headcount_with(&words.iter().map(String::as_str).collect::<Vec<_>>())
 }
 

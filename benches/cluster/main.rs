@@ -22,8 +22,8 @@ mod lag;
 mod life;
 mod memory;
 mod moves;
+mod order;
 mod poll;
-mod quorum;
 mod recording;
 mod regions;
 
@@ -82,7 +82,7 @@ const QUICK: Extent = Extent {
     far_samples: 3,
 };
 
-const PARTS: [Part<Extent>; 16] = [
+const PARTS: [Part<Extent>; 17] = [
     ("life", life::compare),
     ("absence", life::absence::measure),
     ("cost", cost::compare),
@@ -96,7 +96,8 @@ const PARTS: [Part<Extent>; 16] = [
     ("memory", memory::measure),
     ("groups", divided::compare),
     ("forwarding", forwarding::compare),
-    ("quorum", quorum::compare),
+    ("order", order::compare),
+    ("quorum", order::compare_quorum),
     ("moves", moves::compare),
     ("recording", recording::measure),
 ];

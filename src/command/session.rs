@@ -100,6 +100,8 @@ pub struct Drains {
     /// The highest class of those commands.
     pub class: Cell<Class>,
     pub counts: Cell<Counts>,
+    /// Whether the present batch has run a command as the primary, even if no reply waits for that.
+    pub has_used_role: Cell<bool>,
 }
 
 /// Whether the primary has all that the other nodes had counted when a session's requests arrived

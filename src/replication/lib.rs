@@ -14,6 +14,7 @@ mod anti_entropy;
 mod batch_logs;
 mod caller;
 mod catching_up;
+mod class;
 mod effects;
 mod engine;
 mod facts;
@@ -47,6 +48,7 @@ mod wire;
 pub use batch_logs::BatchLogs;
 pub use caller::{Affected, ConnectionId, Dial, InputFault, Now};
 pub use catching_up::CatchingUp;
+pub use class::PrimaryRoute;
 pub use engine::{Arrival, Handles, ReplicationEngine};
 pub use groups::{
     HandingOver, Owner, Owners, Sender, SlotAssignment, SlotMap, SlotPhase, SlotTable,
@@ -62,8 +64,8 @@ pub use progress::{Copies, DrainProgress};
 pub use recorder::EventRecorder;
 pub use roster::{NoSuccessor, Roster, RosterEntry};
 pub use service::{
-    BUSY_TIMEOUTS, Confirmations, KEEPALIVE_MS, PrimaryRole, PrimaryRoute, QuorumOutcome,
-    Readiness, ServiceNotices, Stalls,
+    BUSY_TIMEOUTS, Confirmations, KEEPALIVE_MS, PrimaryRole, QuorumOutcome, Readiness,
+    ServiceNotices, Stalls,
 };
 pub use settings::{PageSize, PrimarySettings, ReplicationSettings};
 pub use status::{CounterReport, GarbageStatus, GroupStatus, Health, PeerStatus, Standoff, Status};

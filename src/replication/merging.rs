@@ -35,7 +35,7 @@ pub(crate) struct MergedFrame {
     pub(crate) has_changed_served_key: bool,
     /// Whether one of those keys has a `primary-prefix`.
     pub(crate) has_changed_primary_key: bool,
-    /// Whether a key that is not local has changed in another slot, so that no reply shows the change yet.
+    /// Whether a key that is not local has changed in another slot, which no reply shows yet.
     pub(crate) has_copied_quorum_key: bool,
     /// The number of states that were merged.
     pub(crate) states: u64,

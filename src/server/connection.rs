@@ -357,7 +357,10 @@ impl Connection<'_> {
         }
         batch.finish();
         shared.node.tracking.broadcast();
-        if shared.node.single_server.expects_receipts() && replies.plan.has_only_counts() {
+        if !self.session.drains.has_used_role.take()
+            && shared.node.single_server.expects_receipts()
+            && replies.plan.has_only_counts()
+        {
             // A count waits for no other node, not even for the subscribers of its events.
             Receipts::take();
         }

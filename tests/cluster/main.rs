@@ -22,6 +22,7 @@ mod groups;
 mod http;
 mod linearizable;
 mod membership;
+mod order;
 mod peers;
 mod region_status;
 mod regions;

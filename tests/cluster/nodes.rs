@@ -8,7 +8,7 @@ use rustix::process::Signal;
 use crate::agreement::agree;
 use crate::clients::{ask, connect};
 use crate::proxy::{Network, Way, source};
-use crate::support::{Server, eventually, free_port};
+use crate::support::{ALL_LOCAL, Server, eventually, free_port};
 
 /// Maximum number of nodes.
 const NODES: usize = 5;
@@ -20,10 +20,12 @@ pub struct Cluster {
     /// The program that the next nodes run.
     pub program: String,
     flags: Vec<String>,
+    /// Whether the nodes of this build get [`ALL_LOCAL`] before their other flags.
+    is_local: bool,
 }
 
 impl Cluster {
-    /// Starts `count` connected nodes.
+    /// Starts `count` connected nodes, on which all keys are local.
     pub fn start(count: usize) -> Cluster {
         Cluster::with(count, &[])
     }
@@ -36,13 +38,19 @@ impl Cluster {
         cluster
     }
 
-    /// Prepares a cluster without starting any node.
+    /// Prepares a cluster on which all keys are local, without starting any node.
     pub fn planned(flags: &[&str]) -> Cluster {
+        Cluster { is_local: true, ..Cluster::by_default(flags) }
+    }
+
+    /// Prepares a cluster that has the default settings, except for these flags.
+    pub fn by_default(flags: &[&str]) -> Cluster {
         let flags = flags.iter().map(|flag| (*flag).to_owned()).collect();
         Cluster {
             network: Network::new(NODES),
             program: crate::support::program(),
             flags,
+            is_local: false,
             nodes: [const { None }; NODES],
         }
     }
@@ -59,6 +67,9 @@ impl Cluster {
         let (id, source) = (format!("{:x}", node + 1), source(node).to_string());
         let mut flags = vec!["--cluster-announce", &announced, "--cluster-node-id", &id];
         flags.extend(["--bind-source-addr", &source, "--logfile", "log"]);
+        if self.is_local && self.program == crate::support::program() {
+            flags.extend(ALL_LOCAL);
+        }
         flags.extend(self.flags.iter().map(String::as_str));
         flags.extend(more);
         let port = free_port();

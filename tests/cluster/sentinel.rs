@@ -33,7 +33,8 @@ fn subscribers_learn_the_new_primary_with_the_ports_of_their_kind() {
     let first = cluster.network.address(0).to_string();
     for (node, port) in tls_ports.iter().enumerate() {
         let more = ["--cluster-peer", &first, "--cluster-node-timeout", "60000"];
-        cluster.run_with(node, &[&more[..], &["--tls-port", &port.to_string()]].concat());
+        let own = ["--report-replica-role", "yes", "--tls-port", &port.to_string()];
+        cluster.run_with(node, &[more, own].concat());
         cluster.connect(node);
     }
     let ports = [0, 1].map(|node| cluster.server(node).address().port());

@@ -30,7 +30,7 @@ const INSIDES: &[Inside] = &[
     Inside {
         folder: "replication",
         layers: &[
-            &["caller", "progress", "settings"],
+            &["caller", "class", "progress", "settings"],
             &["timeline"],
             &["slot_map"],
             &["wire"],

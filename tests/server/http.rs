@@ -339,7 +339,7 @@ const WITHOUT_METRIC: &str = "redis_git_sha1 redis_git_dirty redis_build_id arch
     io_threaded_writes_processed reply_buffer_shrinks reply_buffer_expands connected_slaves master_replid2 \
     master_repl_offset second_repl_offset repl_backlog_active repl_backlog_size repl_backlog_first_byte_offset \
     repl_backlog_histlen node_id node_epoch node_incarnation linearizable_enabled used_cpu_sys_children \
-    used_cpu_user_children cluster_enabled primary_node";
+    used_cpu_user_children cluster_enabled primary_node primary_voters";
 
 #[test]
 fn every_number_of_info_has_its_metric() {

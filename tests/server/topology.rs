@@ -10,7 +10,7 @@ pub mod moves;
 
 use headcount_client::{Client, Reply};
 
-use crate::support::{Server, eventually, free_port, print};
+use crate::support::{ALL_LOCAL, Server, eventually, free_port, print};
 
 /// The index of the node to which clients are connected.
 pub const NEAR: usize = 0;
@@ -23,7 +23,8 @@ const LONG_TIMEOUT_MS: &str = "20000";
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Topology {
     OneNode = 1,
-    /// Three nodes of one group. Clients change between them, and use WAIT before they do.
+    /// Three nodes on which all keys are local. Clients change between them, and use WAIT before
+    /// they do.
     ThreeNodes = 2,
     /// Two groups. The near node has none of the keys.
     TwoGroups = 3,
@@ -31,20 +32,26 @@ pub enum Topology {
     MovingSlots = 4,
     /// Two groups, of which the far node is killed, frozen or restarted.
     FailingNode = 5,
-    /// Three nodes with `primary-prefix *` and `single-server-view yes`. Each connection goes to
-    /// any of them, and nothing waits for replication.
+    /// Three nodes with `primary-prefix *`. Each connection goes to any of them, and nothing waits
+    /// for replication.
     OneAddress = 6,
     /// The same with two groups of two nodes.
     OneAddressWithGroups = 7,
+    /// Three nodes with the default settings. Each connection goes to any of them, and only counts
+    /// are followed by WAIT.
+    Default = 8,
 }
 
 impl Topology {
     pub fn has_groups(self) -> bool {
-        !matches!(self, Topology::OneNode | Topology::ThreeNodes | Topology::OneAddress)
+        !matches!(
+            self,
+            Topology::OneNode | Topology::ThreeNodes | Topology::OneAddress | Topology::Default
+        )
     }
 
     pub fn has_one_address(self) -> bool {
-        matches!(self, Topology::OneAddress | Topology::OneAddressWithGroups)
+        matches!(self, Topology::OneAddress | Topology::OneAddressWithGroups | Topology::Default)
     }
 }
 
@@ -60,8 +67,10 @@ impl Cluster {
     pub fn start(topology: Topology) -> Cluster {
         // The log is on by default, so most users have one.
         let logged = ["--appendonly", "yes"];
-        let as_one = ["--primary-prefix", "*", "--single-server-view", "yes"];
+        let as_one = ["--primary-prefix", "*"];
+        let local = |more: &[&'static str]| [&ALL_LOCAL, more].concat();
         let nodes = match topology {
+            Topology::Default => start_nodes(&[&[], &logged, &[]]),
             Topology::OneAddress => {
                 start_nodes(&[&as_one, &[&as_one[..], &logged].concat(), &as_one])
             }
@@ -70,14 +79,14 @@ impl Cluster {
                 start_nodes(&[&near, &as_one, &near, &as_one])
             }
             Topology::OneNode => vec![Server::headcount(&logged)],
-            Topology::ThreeNodes => start_nodes(&[&[], &logged, &[]]),
+            Topology::ThreeNodes => start_nodes(&[&ALL_LOCAL, &local(&logged), &ALL_LOCAL]),
             Topology::TwoGroups | Topology::MovingSlots => {
-                start_nodes(&[&["--cluster-group", "near"], &[]])
+                start_nodes(&[&local(&["--cluster-group", "near"]), &ALL_LOCAL])
             }
             // With one thread, a node that thaws executes old requests before it answers new ones.
             Topology::FailingNode => start_nodes(&[
-                &["--cluster-group", "near"],
-                &["--appendonly", "yes", "--appendfsync", "always", "--io-threads", "1"],
+                &local(&["--cluster-group", "near"]),
+                &local(&["--appendonly", "yes", "--appendfsync", "always", "--io-threads", "1"]),
             ]),
         };
         let cluster = Cluster { topology, nodes };

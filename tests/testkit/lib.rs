@@ -49,5 +49,5 @@ pub use {
     print::show,
     programs::{built_program, faketime, program, repository},
     running::Running,
-    server::{CONFIG_FILE, HAS_REDIS, Kind, Launch, Server, against_both},
+    server::{ALL_LOCAL, CONFIG_FILE, HAS_REDIS, Kind, Launch, Server, against_both},
 };

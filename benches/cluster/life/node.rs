@@ -9,7 +9,7 @@ use headcount_client::{Client, Reply};
 use headcount_testkit::life::Usage;
 use headcount_testkit::print::text;
 use headcount_testkit::proxy::{Network, source};
-use headcount_testkit::{Server, free_port};
+use headcount_testkit::{ALL_LOCAL, Server, free_port};
 use rustix::process::Signal;
 use std::io;
 use std::net::Ipv4Addr;
@@ -59,7 +59,8 @@ impl<'s> Node<'s> {
         } else {
             let (cluster_port, announced) = (free_port(), network.address(host));
             network.lead_to(host, cluster_port);
-            flags += &format!(" --cluster-port {cluster_port} --cluster-announce {announced}");
+            flags += &format!(" --cluster-port {cluster_port} --cluster-announce {announced} ");
+            flags += &ALL_LOCAL.join(" ");
             if host > 0 {
                 flags += &format!(" --cluster-peer {first}");
             }

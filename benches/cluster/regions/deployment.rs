@@ -8,7 +8,7 @@ use headcount_base::KEY_SLOTS;
 use headcount_client::Client;
 use headcount_testkit::certificates::Authority;
 use headcount_testkit::proxy::{Network, source};
-use headcount_testkit::{Kind, Launch, free_port};
+use headcount_testkit::{ALL_LOCAL, Kind, Launch, free_port};
 use std::ffi::OsStr;
 use std::io;
 use std::thread::sleep;
@@ -64,15 +64,16 @@ impl Deployment {
         for (host, address) in addresses.iter().enumerate() {
             let (port, group) = (free_port(), plan.groups[host / REGIONS.len()]);
             it.network.lead_to(host, port);
-            let mut launch = it.launch(Program::Headcount.launch(), plan.tls).flags(
-                [
-                    ["--cluster-port", &port.to_string()],
-                    ["--cluster-announce", address],
-                    ["--cluster-group", group],
-                    ["--replica-priority", &(host + 1).to_string()],
-                ]
-                .concat(),
-            );
+            let mut launch =
+                it.launch(Program::Headcount.launch(), plan.tls).flags(ALL_LOCAL).flags(
+                    [
+                        ["--cluster-port", &port.to_string()],
+                        ["--cluster-announce", address],
+                        ["--cluster-group", group],
+                        ["--replica-priority", &(host + 1).to_string()],
+                    ]
+                    .concat(),
+                );
             if host > 0 {
                 launch = launch.flags(["--cluster-peer", &addresses[0]]);
             }

@@ -6,7 +6,6 @@
 //! ([`crate::shared::direct`]). A request that these cannot answer goes through
 //! [`Batch::execute`], and so do the others of its group, since they are probably alike.
 
-use super::routing_primary::in_pipeline;
 use super::*;
 use crate::dispatch::stopwatch::is_precise;
 use crate::request::placement::Placement;
@@ -262,7 +261,7 @@ impl Batch<'_, '_> {
         let Some(placer) = self.placer(session) else { return false };
         let needs_primary = |(key, it): &(KeyRef<'_>, DirectRequest<'_>)| {
             let placement = placer.place_on_key(it.entry, it.args, key.name);
-            !self.needs_no_primary(in_pipeline(placement, session))
+            !self.needs_no_primary(self.in_session(placement, session))
         };
         group.iter().any(needs_primary)
     }
@@ -275,11 +274,11 @@ impl Batch<'_, '_> {
     ) -> Placement {
         let placement =
             self.placer(session).map(|it| it.place_on_key(request.entry, request.args, name));
-        placement.map_or(Placement::NONE, |it| in_pipeline(it, session))
+        placement.map_or(Placement::NONE, |it| self.in_session(it, session))
     }
 
-    /// Whether a request runs here, and by its direct function. That of SET cannot keep the origin of
-    /// a string, as an update without a primary has to (D7).
+    /// Whether a request runs here, and by its direct function. That of SET cannot keep the origin
+    /// of a string, as an update without a primary has to (D7).
     fn runs_directly(&self, owner: Option<Owner>, placement: Placement, session: &Session) -> bool {
         match self.target(owner, placement, session) {
             Target::Local => !placement.needs_primary(),

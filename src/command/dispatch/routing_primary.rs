@@ -2,12 +2,14 @@
 //! (docs/design/primary.md).
 
 use super::*;
+use crate::request::forwarding::Forwarding;
 use crate::request::merge::Merge;
 use crate::request::placement::{Placement, Placer};
 use crate::request::queue::Queue;
 use crate::shared::cluster_members::client_address_of;
 use crate::table::Route;
 use headcount_base::{UnixMs, key_slot};
+use headcount_node::Cluster;
 use headcount_replication::forwarding::Class;
 use headcount_replication::{Owners, PrimaryRoute};
 
@@ -30,11 +32,34 @@ impl Batch<'_, '_> {
         };
         let known = request.placement.get();
         let placement = known.unwrap_or_else(|| match self.placer(session) {
-            Some(placer) if !is_for_this_node() => in_pipeline(placer.place(request), session),
+            Some(placer) if !is_for_this_node() => self.in_session(placer.place(request), session),
             _ => Placement::NONE,
         });
         request.placement.set(Some(placement));
         placement
+    }
+
+    /// Raises the class of a request because of the session's earlier requests.
+    ///
+    /// A count or read goes along with what the session's round has for the primary (D5). A read
+    /// after WATCH must not get old data, so it is a decision unless this node is in step (D4).
+    #[inline]
+    pub(super) fn in_session(&self, placement: Placement, session: &Session) -> Placement {
+        let Forwarding { round, watch, .. } = &session.forwarding;
+        let is_behind = |cluster: &Cluster| !cluster.primary.is_in_step(cluster.mono_ms());
+        let class = match placement.class {
+            class if !placement.has_keys_by_class => class,
+            Class::Read
+                if watch.is_some() && self.node.cluster.as_deref().is_some_and(is_behind) =>
+            {
+                Class::Decision
+            }
+            class if round.as_ref().is_some_and(|it| it.has_part_for(Owners::OWN_PRIMARY)) => {
+                class.behind_forwarded()
+            }
+            class => class,
+        };
+        Placement { class, ..placement }
     }
 
     /// Whether this node may still execute a request whose keys it has locked.
@@ -129,7 +154,7 @@ impl Batch<'_, '_> {
         let remote =
             session.forwarding.watch.map_or(Placement::NONE, |_| placer.place_remote_watch());
         let watched = placer.place_watch(session.watched_names()).join(remote);
-        in_pipeline(placer.place_queue(queue).join(watched), session)
+        self.in_session(placer.place_queue(queue).join(watched), session)
     }
 
     /// Remembers the keys that a request for this group's primary may read, for CLIENT TRACKING.
@@ -145,18 +170,8 @@ impl Batch<'_, '_> {
     }
 }
 
-/// Lets a count or read go along with the requests that the session's round has for the primary (D5).
-#[inline]
-pub(super) fn in_pipeline(placement: Placement, session: &Session) -> Placement {
-    let round = session.forwarding.round.as_ref().filter(|_| placement.has_keys_by_class);
-    match round.is_some_and(|it| it.has_part_for(Owners::OWN_PRIMARY)) {
-        true => Placement { class: placement.class.behind_forwarded(), ..placement },
-        false => placement,
-    }
-}
-
 /// Notes the placement of the request that was last added to the part for a `group`. The round
-/// ends if the primary gets local keys, because the client's next request may use them on this node.
+/// ends if the primary gets local keys, because the client's next request may use them here.
 pub(super) fn note_placement(placement: Placement, group: usize, session: &mut Session) {
     let Some(round) = &mut session.forwarding.round else { return };
     let (_, part) = round.part_for(group);

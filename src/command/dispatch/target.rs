@@ -41,6 +41,7 @@ impl Batch<'_, '_> {
             has_primary_part: round.is_some_and(|it| it.has_part_for(Owners::OWN_PRIMARY)),
         };
         let target = facts.target();
+        drains.has_used_role.update(|it| it || target == Target::AsPrimary);
         match target {
             Target::AsPrimary if holds_replies => {
                 drains.note_as_primary(placement.class, Some(cluster.progress.ticket()));

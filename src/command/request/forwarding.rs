@@ -156,8 +156,8 @@ pub struct Part {
     /// The scripts that the pieces name by their digests, as far as this node knows them.
     pub scripts: Vec<Arc<Script>>,
     pub calls_functions: bool,
-    /// Whether the primary executes a request on local keys, which the client otherwise uses on its own
-    /// node. Both nodes then exchange their writes, so that the client sees all of its own.
+    /// Whether the primary executes a request on local keys, which the client otherwise uses on
+    /// its own node. Both nodes then exchange their writes, so that the client sees its own.
     pub is_mixed: bool,
     /// Whether the primary executes a request on keys that the client counts and reads on its own
     /// node. The two nodes have to exchange their writes only if the client's node is not in step.

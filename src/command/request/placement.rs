@@ -21,7 +21,7 @@ pub(crate) struct Placement {
     pub(crate) has_local_keys: bool,
     /// Whether it may write keys of `primary-prefix`, for `min-replicas-to-write`.
     pub(crate) writes_primary_keys: bool,
-    /// Whether it names a key that has moved to this group, and that its old group has not released.
+    /// Whether it names a key that has moved to this group, but that the old one has not released.
     pub(crate) has_unreleased_keys: bool,
     /// Whether running it twice may do harm.
     pub(crate) is_unrepeatable: bool,

@@ -43,7 +43,7 @@ fn saddex(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     if has_options(call.args) { add_as_redis(call) } else { add_as_dragonfly(call) }
 }
 
-/// Returns the class of a request in Redis's form, if it has a condition or a deadline that has passed.
+/// Returns the class of a request in Redis's form, if it has a condition or a past deadline.
 fn class_by_options(args: Args<'_>, now_ms: u64) -> Option<Class> {
     // Dragonfly's form has neither, and most heartbeats have that form.
     if args.get(2).and_then(parse_i64).is_some() || !has_options(args) {

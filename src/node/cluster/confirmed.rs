@@ -33,7 +33,7 @@ impl Confirmation {
 }
 
 impl Node {
-    /// The number of the next drain, if a reply that shows one of these keys has to wait for a probe.
+    /// The number of the next drain, if a reply that shows one of these keys waits for a probe.
     pub fn quorum_ticket<'k>(&self, mut names: impl Iterator<Item = &'k [u8]>) -> Option<u64> {
         let cluster = self.cluster.as_ref().filter(|it| it.primary.holds_replies())?;
         names.any(|name| self.level_of(name) != KeyLevel::Local).then(|| cluster.progress.ticket())

@@ -7,7 +7,7 @@ pub(crate) mod cross_slot;
 pub(crate) mod directory;
 pub(crate) mod meetings;
 pub(crate) mod outcomes;
-pub(crate) mod posts;
+mod posts;
 pub(crate) mod role;
 pub(crate) mod sentinel;
 pub(crate) mod synced;

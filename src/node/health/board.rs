@@ -159,10 +159,10 @@ impl BoardState {
             .concat(),
         );
         problems.iter_mut().for_each(|problem| problem.is_own = true);
-        problems.extend(find(
-            &[peers::CHECKS, groups::OUTAGES, away::CHECKS, groups::CHECKS, garbage::CHECKS]
-                .concat(),
-        ));
+        problems.extend(find(&[peers::CHECKS, groups::OUTAGES, away::CHECKS].concat()));
+        let consequences = find(service::CONSEQUENCES).into_iter();
+        problems.extend(consequences.map(|problem| Problem { is_own: true, ..problem }));
+        problems.extend(find(&[groups::CHECKS, garbage::CHECKS].concat()));
         problems.extend(find(&[tunnels::CHECKS, settings::CHECKS, placement::CHECKS].concat()));
         self.since_ms.retain(|kind, _| problems.iter().any(|problem| problem.kind == *kind));
         for problem in &mut problems {

@@ -157,8 +157,7 @@ pub(crate) struct Facts {
 
 impl Facts {
     pub(crate) fn of(node: &Node, cluster: Option<Status>, measured: &Measured) -> Facts {
-        let config = node.config();
-        let disk = node.disk();
+        let (config, disk) = (node.config(), node.disk());
         let snapshot = disk.map(|disk| disk.snapshots.get());
         let stats = |read: fn(&crate::DiskStats) -> u64| disk.map_or(0, |disk| read(&disk.stats));
         let errors = node.stats.errors().1;

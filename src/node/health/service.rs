@@ -9,7 +9,9 @@ use crate::ScriptKind;
 use headcount_base::{NodeId, UnixMs};
 
 pub(crate) const CHECKS: &[Check] =
-    &[loading, partial, isolated, no_majority, busy_script, clients_refused, certificate];
+    &[loading, partial, isolated, busy_script, clients_refused, certificate];
+/// The checks whose problems come after their causes, which are peers that are away.
+pub(crate) const CONSEQUENCES: &[Check] = &[no_majority];
 
 /// Time for which refused clients are reported as a problem.
 const RECENT_MS: u64 = 60_000;

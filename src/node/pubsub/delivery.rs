@@ -33,7 +33,7 @@ impl Delivery<'_> {
         let post = Post { is_sharded: space == Space::ShardChannels, channel, payload };
         let remote = match self.cluster {
             Some(cluster) if self.single_server.is_on() => {
-                self.single_server.publish(post, &cluster.posts)
+                self.single_server.publish(post, [&cluster.posts.sent, &cluster.posts.dropped])
             }
             Some(cluster) => {
                 cluster.posts.push(post);

@@ -2,12 +2,12 @@
 
 use super::member::Member;
 use super::{SingleServerView, State};
-use crate::cluster::posts::Posts;
 use crate::{Node, Space};
 use headcount_base::glob;
 use headcount_replication::Post;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// How many clients of one peer have subscribed to each name, for each [`Space`].
@@ -82,8 +82,9 @@ impl SingleServerView {
     }
 
     /// Sends a message to the peers that have subscribers for it, and returns the number of these
-    /// subscribers. A peer whose subscriptions are unknown gets every message.
-    pub(crate) fn publish(&self, post: Post<'_>, posts: &Posts) -> usize {
+    /// subscribers. A peer whose subscriptions are unknown gets every message. For each peer, one of
+    /// the counters `sent` and `dropped` rises.
+    pub(crate) fn publish(&self, post: Post<'_>, [sent, dropped]: [&AtomicU64; 2]) -> usize {
         let mut total = 0_usize;
         let mut state = self.state.lock();
         state.gaps.note_published(post.channel);
@@ -94,9 +95,9 @@ impl SingleServerView {
             }
             if member.post(post) {
                 total = total.saturating_add(receivers);
-                posts.sent.fetch_add(1, Relaxed);
+                sent.fetch_add(1, Relaxed);
             } else {
-                posts.dropped.fetch_add(1, Relaxed);
+                dropped.fetch_add(1, Relaxed);
             }
         }
         total

@@ -195,7 +195,10 @@ impl ReplicationEngine {
                     self.peers.apply(effect, self.logs.last_batch(), |it| view.is_in_my_group(it));
                 }
                 Effect::Logs(effect) => self.logs.apply(effect),
-                Effect::Acknowledge(node, now) => self.acknowledge(node, now),
+                Effect::Acknowledge(node, now) => {
+                    self.peers.with(node, |peer| peer.heartbeat_soon());
+                    self.send_ack(node, None, now);
+                }
                 Effect::WakeSoon => self.ticks.wake_soon(),
                 Effect::EntryMerged { before, after, now } => {
                     let ended = self.garbage.check_side(facts!(self), now);

@@ -40,14 +40,8 @@ impl ReplicationEngine {
         }
     }
 
-    /// Acknowledges a peer's batches without waiting for a tick, because a client waits for that.
-    pub(super) fn acknowledge(&mut self, node: NodeId, now: Now) {
-        self.peers.with(node, PeerState::heartbeat_soon);
-        self.send_ack(node, None, now);
-    }
-
     /// Sends a peer an acknowledgement and the version `report`, as far as they are due.
-    fn send_ack(&mut self, node: NodeId, report: Option<&mut ReportFrames>, now: Now) {
+    pub(super) fn send_ack(&mut self, node: NodeId, report: Option<&mut ReportFrames>, now: Now) {
         let (versions, last) = (&self.logs.versions, self.logs.last_batch());
         let certain = versions.certain(self.membership.settings().survives);
         let is_remote = !self.membership.view().is_in_my_group(node);

@@ -1,12 +1,11 @@
 //! The decisions of a node that forwards requests (docs/design/forwarding.md). Connections and
 //! links carry them out, and the engine has no part in them.
 
-mod class;
 mod pops;
 mod retries;
 mod routing;
 
-pub use class::Class;
+pub use crate::class::Class;
 pub use pops::{Verdict, VerdictQueue};
 pub use retries::{
     ChannelEnd, HOPS_MAX, Retries, RetryStep, SearchStep, TargetSearch, TargetState, Unanswered,

@@ -1,8 +1,8 @@
 //! Where a request is executed. Direct and ordinary requests, transactions and the commands of
 //! scripts all take this decision.
 
+use crate::class::PrimaryRoute;
 use crate::groups::Owner;
-use crate::service::PrimaryRoute;
 use headcount_base::{NodeId, is_planted};
 
 /// All that the target of a request depends on.

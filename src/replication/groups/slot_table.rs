@@ -3,7 +3,7 @@
 
 use super::owners::{Owners, Sender};
 use super::step::{HandOverState, OneWayStage};
-use crate::service::PrimaryRoute;
+use crate::class::PrimaryRoute;
 use crate::slot_map::{SlotAssignment, SlotMap, SlotPhase};
 use headcount_base::{KEY_SLOTS, key_slot};
 use headcount_store::SlotSet;

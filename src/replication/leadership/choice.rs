@@ -8,7 +8,7 @@ use crate::caller::Now;
 use crate::effects::Effects;
 use crate::facts::Facts;
 use crate::peers::{Distance, PeerEffect, PeerState};
-use crate::quorum::Tenure;
+use crate::quorum::{Follower, Tenure};
 use crate::roster::{Election, Roster, RosterEntry};
 use crate::wire::{
     Candidacy, Choice, Condition, Contact, Merit, Notice, Packet, PeerRefusal, Service,
@@ -220,8 +220,15 @@ impl Leadership {
     /// Tells commands where to forward requests for a `primary` that is another node.
     fn follow(&mut self, primary: Option<Choice>, peers: &[&RosterEntry]) {
         let primary = primary.filter(|_| self.settings.is_wanted);
-        self.role.set_followed(primary.map(|it| Election::next_hop(it, peers)));
-        let node = primary.map(|it| it.node);
+        let (node, next_hop) =
+            (primary.map(|it| it.node), primary.map(|it| Election::next_hop(it, peers)));
+        self.is_relayed = next_hop != node;
+        if self.is_relayed {
+            // The primary may take this node for dead, and then waits for its lease no more (D3).
+            self.role.end_read_lease();
+            self.quorum.follower.iter_mut().for_each(Follower::drop_leases);
+        }
+        self.role.set_followed(next_hop);
         if std::mem::replace(&mut self.review.logged_primary, node) != node
             && let Some(node) = node
         {

@@ -69,6 +69,8 @@ pub struct Leadership {
     levels: KeyLevels,
     /// When this node last was the primary of a majority, or heard from the primary.
     served_ms: MonoMs,
+    /// Whether this node reaches its primary only through a peer.
+    is_relayed: bool,
     role: Arc<PrimaryRole>,
     roster: Roster,
     review: Review,

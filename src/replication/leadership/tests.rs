@@ -2,10 +2,10 @@
 //! packets between them are delayed at random.
 
 use super::*;
+use crate::class::PrimaryRoute;
 use crate::effects::Effect;
 use crate::facts::Fixture;
 use crate::forwarding::Class;
-use crate::service::PrimaryRoute;
 use crate::wire::{Notice, Packet, ProtocolVersion, VersionVector};
 use headcount_config::Config;
 use rand::rngs::SmallRng;

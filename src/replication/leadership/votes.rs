@@ -164,7 +164,7 @@ impl Leadership {
         let confirm = QuorumMessage::Confirm { vote, drain, request: TrailingField(request) };
         let frame = Packet::Quorum(confirm).to_frame();
         if sends_counts {
-            // The primary then has this node's counts (D1), and knows that this node has its writes.
+            // The primary then has this node's counts (D1), and knows that its own writes are here.
             effects.push(Effect::Acknowledge(node, now));
             effects.push(PeerEffect::SendAfterBatches(node, frame));
         } else {

@@ -77,6 +77,11 @@ impl Follower {
         self.waiting.push_back(probe);
     }
 
+    /// Gives up the read leases that the waiting probes would grant.
+    pub(crate) fn drop_leases(&mut self) {
+        self.waiting.iter_mut().for_each(|probe| probe.lease_end_ms = MonoMs::ZERO);
+    }
+
     /// Records which of the waiting probes have all their data now. `has` tells that for one probe,
     /// from the number of the primary's last batch and the barrier for other nodes' writes.
     ///

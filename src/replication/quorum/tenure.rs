@@ -6,34 +6,19 @@
 //! once it has those writes. The probe also names a *ceiling*, the time up to which the primary may
 //! use stamps.
 
+mod probing;
+
 use super::read_leases::ReadLeases;
 use super::{Barrier, GroupMember, Majorities, VoteWait};
 use crate::caller::ConnectionId;
 use crate::settings::ReplicationSettings;
-use crate::wire::message::TrailingField;
-use crate::wire::{Probe, VersionVector, Vote, VoterRecord, vector};
+use crate::wire::{VersionVector, Vote, VoterRecord, vector};
 use headcount_base::{MonoMs, NodeId, Stamp, UnixMs, is_planted};
 use std::collections::{BTreeMap, VecDeque};
 
-/// A follower that lags by more than this many drains gets only the periodic probes, and none of
-/// those that are sent for waiting clients.
-const LAG_MAX: u64 = 1_024;
 /// A confirmation lets the primary execute commands, and a follower read its own data, for this
 /// many intervals of heartbeats.
 pub(crate) const LEASE_HEARTBEATS: u64 = 3;
-/// A ceiling is this many heartbeats ahead of the clock: one until the next probe, and one to
-/// spare. If the primary is killed, the stamps of all nodes jump that far ahead. Races with shorter
-/// deadlines are then judged by wrong times, so the distance must not exceed a second.
-const CEILING_HEARTBEATS: u64 = 2;
-/// If at least this many clients were waiting at the last confirmation, the next probe waits until
-/// as many clients wait again. Sharing a probe pays, because it costs as much CPU time as the
-/// requests of about ten clients.
-const GATHERED_MIN: u64 = 4;
-/// The wait for more clients ends this long after the last probe was sent.
-const GATHER_MS: u64 = 3;
-/// Up to this round-trip time, a probe for clients goes only to the majority that was fastest, and
-/// to the followers that are in step.
-const NEAR_MS: u64 = 2;
 
 #[derive(Debug, Default)]
 pub(crate) struct Tenure {
@@ -77,6 +62,9 @@ pub(crate) struct Tenure {
     slot_map: Option<(u64, u64)>,
     /// When this node stopped executing commands, to hand over.
     pub(crate) released_ms: Option<MonoMs>,
+    /// The drain of the first probe since then. A slow follower may never catch up with the latest
+    /// probe, so the hand-over waits only for this one.
+    final_drain: Option<u64>,
 }
 
 /// A node that has voted for this tenure.
@@ -111,8 +99,6 @@ struct SentProbe {
     ceiling_ms: UnixMs,
     /// The drain that has to be on this node's disk.
     stored_by: u64,
-    /// Whether the primary executes no more commands.
-    is_last: bool,
     /// Whether only the fastest majority was probed. If its confirmations are late, the next probe
     /// goes to all followers.
     is_narrow: bool,
@@ -387,129 +373,6 @@ impl Tenure {
 
     /// Whether a probe from after the last command is confirmed.
     pub(crate) fn is_handed_over(&self) -> bool {
-        self.confirmed.is_last && self.shown == self.confirmed.drain
-    }
-
-    /// Makes a probe due at once.
-    pub(crate) fn probe_now(&mut self) {
-        self.regular_ms = MonoMs::ZERO;
-    }
-
-    /// Until when the next probe waits for more clients (monotonic ms), if it does.
-    pub(crate) fn waits_for_clients_until_ms(&self, now_ms: MonoMs) -> Option<MonoMs> {
-        let gathers = !self.is_probing() && self.active_clients >= GATHERED_MIN;
-        Some(self.confirmed.sent_ms + GATHER_MS).filter(|end_ms| gathers && now_ms < *end_ms)
-    }
-
-    /// The number of waiting clients that makes the next probe due. It is `u64::MAX` for `pause_ms`
-    /// after an unconfirmed probe was sent. It is 0 if that probe went only to the fastest majority
-    /// and is still unconfirmed after the pause.
-    pub(crate) fn clients_for_probe(&self, pause_ms: u64, now_ms: MonoMs) -> u64 {
-        match self.unconfirmed.back() {
-            Some(last) if now_ms < last.sent_ms + pause_ms => u64::MAX,
-            Some(last) if last.is_narrow => 0,
-            _ => self.waits_for_clients_until_ms(now_ms).map_or(1, |_| self.active_clients),
-        }
-    }
-
-    /// Whether to drain and probe.
-    pub(crate) fn is_probe_due(&self, waiting: u64, pause_ms: u64, now_ms: MonoMs) -> bool {
-        now_ms >= self.regular_ms || waiting >= self.clients_for_probe(pause_ms, now_ms)
-    }
-
-    /// Returns the probes to send, by node. `connection_to` returns the connection to a node.
-    pub(crate) fn probe(
-        &mut self,
-        facts: &ProbeFacts<'_>,
-        connection_to: impl Fn(NodeId) -> Option<ConnectionId>,
-    ) -> Vec<(NodeId, Probe)> {
-        let ProbeFacts { drain, seq, clients, now_ms, .. } = *facts;
-        let last = self.unconfirmed.back().unwrap_or(&self.confirmed);
-        let ahead_ms = CEILING_HEARTBEATS * self.heartbeat_ms + self.round_trip_ms;
-        let ceiling_ms = match self.released_ms {
-            Some(_) => facts.stamp_ms,
-            None => (facts.clock_ms + ahead_ms)
-                .max(facts.stamp_ms + self.heartbeat_ms + self.round_trip_ms)
-                .max(last.ceiling_ms),
-        };
-        let stored_by = if std::mem::take(&mut self.needs_disk) { drain } else { last.stored_by };
-        let (sent_ms, is_last) = (now_ms, self.released_ms.is_some());
-        let is_regular = now_ms >= self.regular_ms || self.is_probing() && last.is_narrow;
-        let is_narrow = !is_regular && !self.is_probing() && self.round_trip_ms <= NEAR_MS;
-        let sent = SentProbe { drain, sent_ms, clients, ceiling_ms, stored_by, is_last, is_narrow };
-        self.unconfirmed.push_back(sent);
-        if is_regular {
-            // The tick of the next heartbeat may come a little early.
-            self.regular_ms = now_ms + self.heartbeat_ms / 2;
-        }
-        let (lease_ms, has_quorum) = (self.read_lease_ms(), self.needs_majority());
-        // A primary that has lost its majority may have a successor, which waits for no new lease.
-        let may_grant = now_ms < self.read_lease_end_ms();
-        let probe = |(node, it): (&NodeId, &mut Supporter)| {
-            let keeps_up = drain <= it.confirmed.saturating_add(LAG_MAX);
-            let is_due = if is_narrow { it.is_fast } else { is_regular || keeps_up };
-            let connection =
-                connection_to(*node).filter(|_| is_due || self.leases.is_awaited(*node, now_ms));
-            it.is_probed = connection.is_some();
-            let connection = connection?;
-            if it.connection.replace(connection) != Some(connection) {
-                (it.needs, it.needs_voter_record) = (self.base.clone()?, true);
-            }
-            let needs_voters = std::mem::take(&mut it.needs_voter_record) && has_quorum;
-            let (vote, voters) = (it.vote, needs_voters.then(|| facts.voters.clone()));
-            let needs = std::mem::take(&mut it.needs);
-            let counts = it.counts_from <= self.confirmed.drain && has_quorum;
-            let granted = self.leases.grant((*node, drain), lease_ms, now_ms);
-            let lease_end_ms = TrailingField(granted.filter(|_| may_grant).unwrap_or(0));
-            Some((
-                *node,
-                Probe { vote, drain, seq, ceiling_ms, needs, voters, counts, lease_end_ms },
-            ))
-        };
-        self.supporters.iter_mut().filter_map(probe).collect()
-    }
-
-    pub(crate) fn last_probed(&self) -> impl Iterator<Item = NodeId> {
-        self.supporters.iter().filter(|(_, it)| it.is_probed).map(|(node, _)| *node)
-    }
-
-    /// The drain that has to be on this node's disk before the last probe counts as confirmed.
-    pub(crate) fn stored_by(&self) -> u64 {
-        self.unconfirmed.back().map_or(0, |probe| probe.stored_by)
-    }
-
-    /// Records a confirmation. Returns false if its vote is not the follower's current one.
-    pub(crate) fn receive_confirm(&mut self, node: NodeId, vote: u64, drain: u64) -> bool {
-        let supporter = self.supporters.get_mut(&node).filter(|it| it.vote == vote);
-        supporter.map(|it| it.confirmed = it.confirmed.max(drain)).is_some()
-    }
-
-    /// Records which probes a majority has confirmed. `stored` is this node's last drain that is on
-    /// disk, and `waiting` is the number of clients that wait for the next probe.
-    ///
-    /// Returns whether a confirmation has arrived that another step was waiting for: the first
-    /// probe of the tenure, a new vote, a change of the voters, or a release of slots.
-    pub(crate) fn count(&mut self, stored: u64, waiting: u64, now_ms: MonoMs) -> bool {
-        let before = self.confirmed.drain;
-        while let Some(probe) = self.unconfirmed.front().copied()
-            && probe.stored_by <= stored
-            && self.is_majority(|_, it| self.counts(it) && it.confirmed >= probe.drain)
-        {
-            self.unconfirmed.pop_front();
-            self.supporters.values_mut().for_each(|it| it.is_fast = it.confirmed >= probe.drain);
-            (self.confirmed, self.confirmed_ms) = (probe, now_ms);
-            (self.active_clients, self.is_retry) = (probe.clients + waiting, false);
-            self.round_trip_ms = (now_ms - probe.sent_ms).min(LEASE_HEARTBEATS * self.heartbeat_ms);
-        }
-        let by_all =
-            if is_planted!(ShownByMajorityOnly) { u64::MAX } else { self.leases.shown(now_ms) };
-        self.shown = self.shown.max(by_all.min(self.confirmed.drain));
-        let mut steps = self
-            .supporters
-            .values()
-            .map(|it| it.counts_from)
-            .chain([1, self.step_drain])
-            .chain(self.slot_map.map(|(_, drain)| drain));
-        steps.any(|drain| before < drain && drain <= self.confirmed.drain)
+        self.final_drain.is_some_and(|drain| drain <= self.shown)
     }
 }

@@ -9,7 +9,7 @@ mod stalls;
 
 pub use confirmations::{Confirmations, QuorumOutcome};
 pub use notices::ServiceNotices;
-pub use primary_role::{PrimaryRole, PrimaryRoute};
+pub use primary_role::PrimaryRole;
 pub use readiness::Readiness;
 pub(crate) use readiness::{ALONE, Gate, LocalData};
 pub use stalls::{BUSY_TIMEOUTS, KEEPALIVE_MS, Stalls};

@@ -1,28 +1,11 @@
 //! Tells commands, without the engine's lock, which node is the primary of this node's group.
 
 use super::Confirmations;
-use crate::forwarding::Class;
+use crate::class::{Class, PrimaryRoute};
 use headcount_base::{MonoMs, NodeId, UnixMs, is_planted};
 use headcount_config::{KeyLevel, KeyLevels};
 use std::sync::atomic::Ordering::SeqCst;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize};
-
-/// What a node does with a request on the keys of its group.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum PrimaryRoute {
-    /// The request runs on this node without the primary.
-    #[default]
-    Local,
-    /// The request runs on this node, which is the primary.
-    Here,
-    Forward(NodeId),
-    /// The request waits, because this node is about to serve.
-    Wait,
-    /// The request is refused by `primary-quorum`.
-    NoQuorum,
-    /// The request is refused by `min-replicas-to-write`.
-    NoReplicas,
-}
 
 /// This node's role. A node that neither serves nor follows is about to become the primary.
 #[derive(Debug, Default)]
@@ -42,6 +25,7 @@ pub struct PrimaryRole {
     /// The number of times that [`PrimaryRole::is_unserved`] has changed. It is odd while that is
     /// true.
     unserved_changes: AtomicU64,
+    is_primary_silent: AtomicBool,
     holds_replies: AtomicBool,
     has_old_member: AtomicBool,
     /// The outcomes of the commands that this node has executed as the primary.
@@ -77,6 +61,12 @@ impl PrimaryRole {
     /// (D6).
     pub fn is_unserved(&self) -> bool {
         self.unserved_changes.load(SeqCst) % 2 == 1
+    }
+
+    /// Whether this node has heard from no primary for a while. A primary that is only busy still
+    /// sends heartbeats.
+    pub fn is_primary_silent(&self) -> bool {
+        self.is_primary_silent.load(SeqCst)
     }
 
     /// Whether the replies of this node as the primary wait for a probe. They do not if the node is
@@ -191,6 +181,10 @@ impl PrimaryRole {
         self.unserved_changes.fetch_add(u64::from(is_unserved != self.is_unserved()), SeqCst);
     }
 
+    pub(crate) fn set_primary_silent(&self, is_silent: bool) {
+        self.is_primary_silent.store(is_silent, SeqCst);
+    }
+
     pub(crate) fn set_holds_replies(&self, holds_replies: bool) {
         self.holds_replies.store(holds_replies, SeqCst);
     }
@@ -205,6 +199,10 @@ impl PrimaryRole {
 
     pub(crate) fn extend_read_lease(&self, end_ms: MonoMs) {
         self.read_lease_end_ms.fetch_max(end_ms.get(), SeqCst);
+    }
+
+    pub(crate) fn end_read_lease(&self) {
+        self.read_lease_end_ms.store(0, SeqCst);
     }
 
     pub(crate) fn set_followed(&self, followed: Option<NodeId>) {

@@ -197,14 +197,17 @@ impl Connection<'_> {
         progress.unblocked.map_or(Ok(()), |how| self.unblock(how, &mut flight.out, start))
     }
 
-    /// Whether this node stops waiting for its primary's replies, and runs the rest of a part itself
-    /// (D6).
+    /// Whether this node stops waiting for its primary's replies to the rest of a part (D6). If all
+    /// those requests may run twice, this node runs them itself. Otherwise their outcome is
+    /// unknown, so it keeps waiting for a primary that is only busy, and for a decision.
     fn gives_up(&self, Exchange { part, next, state, .. }: &Exchange) -> bool {
         let rest = part.pieces.get(*next..).unwrap_or_default();
-        self.shared.node.cluster.as_ref().is_some_and(|cluster| cluster.primary.is_unserved())
+        let Some(cluster) = &self.shared.node.cluster else { return false };
+        cluster.primary.is_unserved()
             && state.as_ref().is_ok_and(|channel| channel.link.target.is_some())
             && rest.first().is_some_and(|piece| piece.has_fallback)
-            && rest.iter().all(|piece| piece.is_repeatable)
+            && (rest.iter().all(|piece| piece.is_repeatable)
+                || cluster.primary.is_primary_silent() && rest.iter().all(|it| it.has_fallback))
     }
 
     /// Handles the end of a part's channel. Breaks if `request` needs no further reply.

@@ -1,6 +1,6 @@
 //! The two waits of a connection on the primary. Before an update or decision, it waits for the
-//! counts of the other nodes (D1). Before its reply, it waits until a majority and all nodes in step
-//! have what the reply shows (D2). One probe ends both kinds of wait.
+//! counts of the other nodes (D1). Before its reply, it waits until a majority and all nodes in
+//! step have what the reply shows (D2). One probe ends both kinds of wait.
 
 use super::{Connection, End, Stop};
 use headcount_command::{After, Counts};

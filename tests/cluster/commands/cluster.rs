@@ -1,7 +1,7 @@
 //! CLUSTER, WAIT, COUNTER.INFO and INFO replication on nodes with a cluster port.
 
 use crate::support::topology::shown_ports;
-use crate::support::{Server, eventually, free_port, print, show};
+use crate::support::{ALL_LOCAL, Server, eventually, free_port, print, show};
 use headcount_client::{Client, Reply};
 use std::time::{Duration, Instant};
 
@@ -13,7 +13,7 @@ fn node(id: &str, peers: &[u16]) -> (Server, u16) {
     for peer in peers {
         flags.extend(["--cluster-peer".to_owned(), format!("127.0.0.1:{peer}")]);
     }
-    let flags: Vec<&str> = flags.iter().map(String::as_str).collect();
+    let flags: Vec<&str> = flags.iter().map(String::as_str).chain(ALL_LOCAL).collect();
     (Server::headcount(&flags), port)
 }
 
@@ -266,7 +266,7 @@ fn a_dead_primary_is_followed_at_once_and_does_not_take_over_again() {
     let address = peer(&second).split(',').nth(1).expect("an address").replace("addr=", "");
     let port = address.rsplit(':').next().expect("a port").to_owned();
     let flags = ["--cluster-port", &port, "--cluster-node-id", "a"];
-    let back = Server::headcount(&flags);
+    let back = Server::headcount(&[&flags[..], &ALL_LOCAL].concat());
     for server in [&back, &second] {
         eventually("it is a replica", || shown_ports(server) == [second.port, back.port]);
     }

@@ -81,9 +81,9 @@ fn conflicts_are_counted_once_and_name_their_prefixes() {
     assert!(metrics.contains("headcount_cluster_conflicts_total{kind=\"pop\"} 5\n"), "{metrics}");
 
     let found = await_problem(&cluster, 0, "conflicts", "lock:*, log:*, q:*");
-    assert_eq!(found["command"], "CLUSTER EACH CONFIG SET primary-prefix \"lock: log: q:\"");
+    assert_eq!(found["command"], "CONFIG GET local-prefix");
     assert!(!found.to_string().contains("5ecret"));
-    await_problem(&cluster, 2, "peer-troubled", "primary-prefix");
+    await_problem(&cluster, 2, "peer-troubled", "conflict between nodes");
     tell(&mut cluster.connect(0), &["CONFIG SET primary-prefix *"]);
     tell(&mut cluster.connect(1), &["CONFIG RESETSTAT"]);
     for (node, kind) in [(0, "conflicts"), (0, "primary-conflicts"), (1, "conflicts")] {

@@ -39,7 +39,9 @@ fn expect_status(site: &Site, port: u16, problems: &[&str], groups: &[&str], key
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         // A busy machine may rightly be reported, which has nothing to do with the disaster.
         let relevant = list("problems").filter(|it| !it.to_string().contains("The disk is slow"));
-        let kinds: Vec<_> = relevant.map(|it| text(&it["kind"])).collect();
+        // The manual's cluster has groups of two before and after each disaster.
+        let kinds = relevant.map(|it| text(&it["kind"])).filter(|kind| kind != "group-of-two");
+        let kinds = Vec::from_iter(kinds);
         let states = list("groups").filter(|it| it["state"] != "ok");
         let states: Vec<_> =
             states.map(|it| text(&it["name"]) + " " + &text(&it["state"])).collect();
@@ -79,7 +81,9 @@ fn expect(site: &Site, port: u16, wanted: impl Fn(i64) -> i64) {
 
 /// The numbers of the keys that a node holds.
 fn held_by(site: &Site, port: u16) -> Vec<i64> {
-    let names: Vec<String> = ask(&mut site.connect(port), "KEYS k*");
+    let mut client = site.connect(port);
+    let _: () = ask(&mut client, "READONLY");
+    let names: Vec<String> = ask(&mut client, "KEYS k*");
     let held: Vec<i64> = names.iter().map(|name| name[1..].parse().expect("a number")).collect();
     assert!(held.len() > 2, "{port} has too few keys for the test");
     held

@@ -22,7 +22,7 @@ fn only_keys_with_a_prefix_run_on_the_primary() {
     assert_eq!(call(other, "DECR views"), "(integer) -1");
     assert_eq!(cluster.server(0).info("cmdstat_decr"), None);
     let undeclared = call(other, "EVAL \"return redis.call('INCR', 'q:id')\" 1 views");
-    assert_error(&undeclared, "ERR Script attempted to access a key of primary-prefix");
+    assert_error(&undeclared, "ERR Script attempted to access a key that needs the primary");
     assert_eq!(call(other, "EVAL \"return redis.call('INCR', 'q:id')\" 0"), "(integer) 51");
     assert_error(&call(other, "CONFIG SET primary-prefix q:*"), "ERR CONFIG SET failed");
 }

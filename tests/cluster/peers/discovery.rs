@@ -1,7 +1,7 @@
 //! Real nodes that find each other or fail to, and that leave.
 
 use crate::membership::old_copies::copy;
-use crate::support::{Server, eventually, free_port, show};
+use crate::support::{ALL_LOCAL, Server, eventually, free_port, show};
 use headcount_client::Client;
 use rustix::process::Signal;
 use std::time::Duration;
@@ -137,6 +137,7 @@ fn a_node_that_was_killed_finds_its_way_back() {
 fn a_node_whose_script_runs_on_stays_in_touch() {
     let ports = [free_port(), free_port()];
     let soon = ["--cluster-node-timeout", "1500", "--busy-reply-threshold", "0"];
+    let soon = [&soon[..], &ALL_LOCAL].concat();
     let watching = node(ports[0], &[], &soon);
     let busy = node(ports[1], &[format!("127.0.0.1:{}", ports[0])], &soon);
     wait_for_links(&[&watching, &busy]);

@@ -48,7 +48,7 @@ fn commands_are_forwarded_over_tls() {
     let large = "x".repeat(1 << 20);
     assert_eq!(call(&near, &["SET", "large", &large]), "OK");
     assert!(call(&near, &["GET", "large"]) == format!("\"{large}\""));
-    assert_eq!([&near, &far].map(|it| call(it, &["DBSIZE"])), ["(integer) 0", "(integer) 1"]);
+    assert_eq!([&near, &far].map(|it| it.info("db0").is_some()), [false, true]);
 }
 
 #[test]

@@ -83,7 +83,7 @@ fn arguments(directive: &'static Directive) -> BoxedStrategy<Vec<Vec<u8>>> {
             "events-prefix" | "history-prefix" => {
                 proptest::collection::vec("[a-z]{3,9}:", 1..4).prop_map(words).boxed()
             }
-            "linearizable-prefix" | "primary-prefix" => {
+            "linearizable-prefix" | "local-prefix" | "primary-prefix" => {
                 proptest::collection::vec("[a-z]{1,9}:", 1..4).prop_map(words).boxed()
             }
             "cluster-peer" | "linearizable-voters" => {

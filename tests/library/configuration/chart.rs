@@ -8,11 +8,12 @@ const HEAD: &str = "\
 ";
 
 /// Directives of several words whose lines add up. Of the others, the last line wins.
-const REPEATED: [&str; 7] = [
+const REPEATED: [&str; 8] = [
     "client-output-buffer-limit",
     "cluster-peer",
     "linearizable-prefix",
     "linearizable-voters",
+    "local-prefix",
     "primary-prefix",
     "save",
     "sentinel-master-name",

@@ -23,7 +23,7 @@ fn what_asks_for_a_replica_is_refused() {
 #[test]
 fn what_cannot_be_honoured_is_refused_with_the_reason() {
     for (name, given, reason) in [
-        ("min-slaves-to-write", "1", "every node takes writes at all times"),
+        ("min-slaves-to-write", "1", "every node counts at all times"),
         ("rdma-port", "6380", "RDMA is not supported"),
         ("import-mode", "YES", "keys always expire"),
         ("aof-load-truncated", "no", "a log whose last record was cut off"),
@@ -42,6 +42,7 @@ fn what_cannot_be_honoured_is_refused_with_the_reason() {
 #[test]
 fn what_asks_for_safety_is_refused_where_it_would_give_none() {
     let (cluster, with_tls) = ("cluster-port 1", "cluster-port 1\ntls-cluster yes");
+    let all_local = "cluster-port 1\nlocal-prefix *\nsingle-server-view no";
     let optional = "cluster-port 1\ntls-cluster optional";
     for (name, given, refused_with, accepted_with) in [
         ("appendfsync", "always", "appendonly no", "appendonly yes"),
@@ -50,7 +51,7 @@ fn what_asks_for_safety_is_refused_where_it_would_give_none() {
         ("tls-replication", "YES", cluster, ""),
         ("tls-expected-peer-name", "db.example.org", optional, with_tls),
         ("cluster-bus-port-protected-mode", "yes", cluster, "cluster-port 1\ncluster-secret a"),
-        ("cluster-replica-no-failover", "yes", "cluster-port 1\nprimary-prefix a:", cluster),
+        ("cluster-replica-no-failover", "yes", cluster, all_local),
         ("propagation-error-behavior", "panic", cluster, ""),
         ("replica-serve-stale-data", "no", cluster, ""),
         ("shutdown-on-sigterm", "safe", cluster, ""),

@@ -31,6 +31,8 @@ const LANES: usize = 2;
 /// fault follows them, as the later replies would depend on how long it takes.
 const BEFORE_NO_FAULT: &[&str] =
     &["EX", "PX", "LIMIT", "THROTTLE", "RESTORE", "XREADGROUP", "XCLAIM", "CONFIG", "DEBUG"];
+/// Parts of the names of counts. A read on another node may lack a count for a moment.
+const COUNTS: &[&str] = &["INCR", "DECR", "SADD", "PFADD", "SETBIT", "EXPIRE", "GETEX", "LIMIT"];
 
 #[test]
 fn on_three_nodes() {
@@ -58,6 +60,11 @@ fn behind_one_address() {
 }
 
 #[test]
+fn with_the_default_settings() {
+    replay_all(Topology::Default, 1.0);
+}
+
+#[test]
 fn behind_one_address_with_groups() {
     replay_all(Topology::OneAddressWithGroups, 1.0 / 5.0);
 }
@@ -66,7 +73,9 @@ fn behind_one_address_with_groups() {
 #[test]
 fn every_exception_applies_to_a_step() {
     let files = files();
-    for topology in [Topology::ThreeNodes, Topology::MovingSlots, Topology::OneAddress] {
+    for topology in
+        [Topology::ThreeNodes, Topology::MovingSlots, Topology::OneAddress, Topology::Default]
+    {
         let mut unused: BTreeSet<&str> = exceptions::of(topology)
             .filter(|exception| !exception.is_for_random_commands())
             .map(|exception| exception.subject)
@@ -273,6 +282,13 @@ impl<'a> Replay<'a> {
         };
         let actual = self.connections.answer(&cluster.nodes[node], step, words, rules);
         let is_alone = self.stays && cluster.topology.has_one_address();
+        let may_count = name(words) == "EXEC"
+            || !planned.is_in_multi && COUNTS.iter().any(|it| name(words).contains(it));
+        let is_answered = step.expected != "(no reply)" && !actual.starts_with("(error)");
+        if cluster.topology == Topology::Default && may_count && is_answered && !is_alone {
+            self.last = Some((&step.connection, node));
+            self.wait_for_peers(cluster);
+        }
         if planned.has(&Treatment::Everywhere) && !is_alone {
             for (_, other) in cluster.nodes.iter().enumerate().filter(|(at, _)| *at != node) {
                 self.connections.get(other, "everywhere").call(words).expect("a reply");

@@ -6,7 +6,7 @@ mod presets;
 mod tests;
 
 pub use launch::{CONFIG_FILE, Launch};
-pub use presets::{HAS_REDIS, against_both};
+pub use presets::{ALL_LOCAL, HAS_REDIS, against_both};
 
 use std::ffi::OsStr;
 use std::io;

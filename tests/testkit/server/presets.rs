@@ -17,6 +17,11 @@ pub const HAS_REDIS: bool = has!("redis-server");
 const OWN_FLAGS: [[&str; 2]; 4] =
     [["--io-threads", "3"], ["--dir", "."], ["--appendonly", "no"], ["--save", ""]];
 
+/// Flags with which every command runs on its client's node, and no node waits for another. Tests
+/// and benchmarks of replication use them, so that any write can meet any other in a merge.
+pub const ALL_LOCAL: [&str; 6] =
+    ["--local-prefix", "*", "--single-server-view", "no", "--primary-quorum", "no"];
+
 impl Server {
     /// Starts Headcount with additional flags.
     pub fn headcount(flags: &[&str]) -> Server {

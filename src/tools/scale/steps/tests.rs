@@ -125,3 +125,20 @@ fn a_group_that_somebody_drains_meanwhile_gets_no_slots_again() {
         Ok(ScaleStep::Done)
     );
 }
+
+#[test]
+fn a_restart_waits_while_it_would_cost_the_majority() {
+    let nodes = planned("m0 m1 m2");
+    let step = |up, down| {
+        let mut survey = survey(up, down, "m", &nodes);
+        survey.reports.iter_mut().for_each(|report| report.needs_majority = true);
+        prepare(&survey, &nodes, &nodes)
+    };
+    let awaited = "the node at m0 to be back, because a restart of another node would cost group \
+                   'm' its majority";
+    assert_eq!(step("m1 m2", "m0"), wait(awaited));
+    assert_eq!(step("m0 m1 m2", ""), Ok(ScaleStep::Done));
+    assert_eq!(step("m0 m1", "m2"), Ok(ScaleStep::Done), "that node is restarted first");
+    assert_eq!(step("m2", "m0 m1"), Ok(ScaleStep::Done), "the change may repair the cluster");
+    assert_eq!(step("", "m0 m1 m2"), Ok(ScaleStep::Done));
+}

@@ -102,6 +102,7 @@ impl Profile {
     pub fn flags(&self, addresses: &[String]) -> Vec<String> {
         // After this time, nodes that start without a link answer clients.
         let mut flags = vec!["--cluster-node-timeout", "1000"];
+        flags.extend(headcount_testkit::ALL_LOCAL);
         flags.extend(self.durability.flags());
         let voters = addresses.join(" ");
         if self.is_linearizable() {

@@ -1,4 +1,5 @@
-//! Measures what `primary-quorum` costs, against the same three nodes without it.
+//! Measures what it costs to order commands on a primary. Each table compares two settings on the
+//! same three nodes.
 
 use super::Extent;
 use super::group::Group;
@@ -18,22 +19,57 @@ const SCRIPT: &str = "for _, key in ipairs(KEYS) do redis.call('INCR', key) end"
 const PRIMARY: usize = 0;
 const FOLLOWER: usize = 1;
 
-/// Returns the table of results.
+/// A directive, and its values on the two sides of a comparison.
+type Sides = (&'static str, [&'static str; 2]);
+
+/// Returns the table that compares the default settings with `local-prefix *`.
 ///
 /// # Errors
 /// Fails if a server ends or returns an error.
 pub fn compare(extent: &Extent) -> io::Result<String> {
-    let (nodes, keys) =
-        (Group::nodes(3, &["--primary-prefix", "key:"])?, KEYS_MAX.min(extent.keys));
+    let nodes = Group::nodes(3, &["--primary-quorum", "yes", "--single-server-view", "yes"])?;
+    let rows = rows(&nodes, ("local-prefix", ["*", ""]), extent)?;
+    let columns = ["command", "pipeline", "local", "default", "default / local"];
+    let title = "## The default and local keys\n\nThree nodes without a log, with the default \
+                 settings and with [`local-prefix *`](../concepts/levels.md).";
+    Ok(format!("{title} {}\n\n{}", method(extent), table(&columns, &rows)))
+}
+
+/// Returns the table that compares keys of `primary-prefix` with and without a quorum.
+///
+/// # Errors
+/// Fails if a server ends or returns an error.
+pub fn compare_quorum(extent: &Extent) -> io::Result<String> {
+    let nodes = Group::nodes(3, &["--primary-prefix", "key:"])?;
+    let rows = rows(&nodes, ("primary-quorum", ["no", "yes"]), extent)?;
+    let columns = ["command", "pipeline", "without", "with", "with / without"];
+    let title = "## A primary with a quorum\n\nThree nodes without a log, with and without \
+                 [`primary-quorum`](../concepts/quorum.md). All keys have a `primary-prefix`.";
+    Ok(format!("{title} {}\n\n{}", method(extent), table(&columns, &rows)))
+}
+
+fn method(extent: &Extent) -> String {
+    format!(
+        "{CONNECTIONS} clients use {} keys. CPU time of all nodes, in µs per command. The sides \
+         took turns {} times; a ratio is the median (least–most) of the turns.",
+        short(KEYS_MAX.min(extent.keys)),
+        extent.turns
+    )
+}
+
+fn rows(nodes: &Group, sides: Sides, extent: &Extent) -> io::Result<Vec<Vec<String>>> {
+    let keys = KEYS_MAX.min(extent.keys);
     let Reply::Bulk(sha) = nodes.servers[PRIMARY].call(&["SCRIPT", "LOAD", SCRIPT])? else {
         return Err(io::Error::other("the script was not loaded"));
     };
     let sha = String::from_utf8_lossy(&sha);
-    let cases: [(&str, &[&str], usize, usize); 6] = [
+    let cases: [(&str, &[&str], usize, usize); 8] = [
         ("INCR", &["INCR", KEY], keys, PRIMARY),
         ("INCR of one key", &["INCR", KEY], 1, PRIMARY),
         ("INCR through a follower", &["INCR", KEY], keys, FOLLOWER),
         ("GET", &["GET", KEY], keys, PRIMARY),
+        ("SETEX", &["SETEX", KEY, "600", "1"], keys, PRIMARY),
+        ("SETEX through a follower", &["SETEX", KEY, "600", "1"], keys, FOLLOWER),
         ("a script with a loop", &["EVALSHA", &sha, "1", KEY], keys, PRIMARY),
         ("BRPOP of 200 bytes", &["BRPOP", QUEUE, "0"], 1, PRIMARY),
     ];
@@ -47,22 +83,15 @@ pub fn compare(extent: &Extent) -> io::Result<String> {
             let push = Request::new(&["LPUSH", QUEUE, &"j".repeat(200)]);
             let fill = Load { request: &push, pipeline: 16, ..load };
             let fill = (words[0] == "BRPOP").then_some(&fill);
-            rows.push(row(&nodes, (name, node), (fill, &load), extent.turns)?);
+            rows.push(row((nodes, sides), (name, node), (fill, &load), extent.turns)?);
         }
     }
-    Ok(format!(
-        "## A primary with a quorum\n\nThree nodes without a log, with and without [`primary-quorum`](../concepts/quorum.md). \
-         {CONNECTIONS} clients use {} keys of the primary. CPU time of all nodes, in µs per command. The sides took turns {} \
-         times; a ratio is the median (least–most) of the turns.\n\n{}",
-        short(keys),
-        extent.turns,
-        table(&["command", "pipeline", "without", "with", "with / without"], &rows)
-    ))
+    Ok(rows)
 }
 
 /// Each turn begins with `fill`, which is not measured.
 fn row(
-    nodes: &Group,
+    (nodes, (directive, values)): (&Group, Sides),
     (name, node): (&str, usize),
     (fill, load): (Option<&Load<'_>>, &Load<'_>),
     turns: usize,
@@ -70,7 +99,7 @@ fn row(
     let mut costs = [Vec::new(), Vec::new()];
     // The order alternates, so that no side benefits from it.
     for side in (0..turns).flat_map(|turn| [turn % 2, (turn + 1) % 2]) {
-        set_quorum(nodes, side == 1)?;
+        configure(nodes, directive, values[side])?;
         fill.map(|fill| fill.run(&[nodes.servers[node].address()])).transpose()?;
         costs[side].push(nodes.cost_us(node, load)?);
     }
@@ -81,7 +110,7 @@ fn row(
     Ok(row)
 }
 
-fn set_quorum(nodes: &Group, is_on: bool) -> io::Result<()> {
-    nodes.call_all(&["CONFIG", "SET", "primary-quorum", if is_on { "yes" } else { "no" }])?;
-    until(PATIENCE, Duration::from_millis(5), || Ok(nodes.call_all(&["GET", "key:"]).is_ok()))
+fn configure(nodes: &Group, directive: &str, value: &str) -> io::Result<()> {
+    nodes.call_all(&["CONFIG", "SET", directive, value])?;
+    until(PATIENCE, Duration::from_millis(5), || Ok(nodes.call_all(&["GETDEL", "key:"]).is_ok()))
 }

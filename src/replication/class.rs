@@ -1,7 +1,7 @@
 //! The classes of commands, which decide where a command on a key without a prefix runs
 //! (docs/design/order.md).
 
-use headcount_base::is_planted;
+use headcount_base::{NodeId, is_planted};
 
 /// What a request needs of the primary. Each class needs more than the one before.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -24,4 +24,21 @@ impl Class {
     pub fn behind_forwarded(self) -> Class {
         if is_planted!(PipelineOvertaken) { self } else { self.max(Class::Update) }
     }
+}
+
+/// What a node does with a request on the keys of its group.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum PrimaryRoute {
+    /// The request runs on this node without the primary.
+    #[default]
+    Local,
+    /// The request runs on this node, which is the primary.
+    Here,
+    Forward(NodeId),
+    /// The request waits, because this node is about to serve.
+    Wait,
+    /// The request is refused by `primary-quorum`.
+    NoQuorum,
+    /// The request is refused by `min-replicas-to-write`.
+    NoReplicas,
 }
