@@ -5,6 +5,7 @@ use super::scenario::Scenario;
 use super::troubles::Kind;
 use crate::primary::commands::{Command, Reply, execute};
 use crate::simulator::plan::NodeIndex;
+use headcount_replication::forwarding::Class;
 use headcount_replication::{PrimaryRoute, QuorumOutcome};
 
 /// A client gives up after this long.
@@ -46,7 +47,8 @@ impl Request {
         let is_primary = |node: &NodeIndex| {
             scenario.executor(*node, &key) == Some(*node) && {
                 let role = scenario.world.process(*node).engine.leadership.primary_role();
-                role.route(0, scenario.world.now(*node).mono_ms) == PrimaryRoute::Here
+                role.route(Class::Decision, 0, scenario.world.now(*node).mono_ms)
+                    == PrimaryRoute::Here
             }
         };
         let node =

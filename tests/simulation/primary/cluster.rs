@@ -5,8 +5,8 @@ use crate::simulator::plan::{Fault, Hardware, Plan, Setting};
 use crate::simulator::runner::fix_hash_seed;
 use crate::simulator::world::World;
 use headcount_base::{NodeId, key_slot};
-use headcount_replication::forwarding::PopLedger;
-use headcount_replication::{ReplicationEngine, Roster, SlotPhase};
+use headcount_replication::forwarding::VerdictQueue;
+use headcount_replication::{PrimaryRole, ReplicationEngine, Roster, SlotPhase};
 use headcount_testkit::random::Random;
 use std::ops::{Deref, DerefMut};
 
@@ -32,7 +32,7 @@ pub struct Server {
     pub boots: u32,
     /// Whether the process is frozen except for its keepalives.
     pub is_busy: bool,
-    pub pops: PopLedger,
+    pub pops: VerdictQueue,
 }
 
 pub struct Cluster {
@@ -104,6 +104,10 @@ impl Cluster {
         self.nodes[at].process.as_ref().map(|process| &process.engine)
     }
 
+    pub fn role(&self, at: usize) -> Option<&PrimaryRole> {
+        self.engine(at).map(|engine| &**engine.leadership.primary_role())
+    }
+
     /// The group to which a running machine sends requests for the primary's keys.
     pub fn group_of_keys(&self, at: usize) -> String {
         let engine = &self.process(at).engine;
@@ -128,7 +132,7 @@ impl Cluster {
 
     /// Whether a machine runs a primary that executes commands now.
     pub fn serves_as_primary(&self, at: usize) -> bool {
-        self.engine(at).is_some_and(|it| it.leadership.primary_role().serves(self.now(at).mono_ms))
+        self.role(at).is_some_and(|role| role.serves(self.now(at).mono_ms))
     }
 
     pub fn way(&self, one: usize, other: usize) -> Way {

@@ -64,16 +64,3 @@ pub fn execute_with_ticket(
             .and_then(|jobs| jobs.get(id.to_string().as_bytes()).map(|it| number(&it))),
     })
 }
-
-/// Undoes a pop.
-pub fn return_element(
-    keyspace: &Keyspace,
-    name: &str,
-    value: u64,
-    now_ms: u64,
-) -> Result<Reply, AccessError> {
-    let key = KeyRef::new(0, name.as_bytes());
-    let mut keys = keyspace.open(key, Mode::Exclusive, now_ms);
-    keys.edit_list(key, Missing::Create, |it| it.push(End::Left, value.to_string().as_bytes()))?;
-    Ok(Some(1))
-}

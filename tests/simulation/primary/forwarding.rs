@@ -6,10 +6,10 @@ use super::commands::{Command, number};
 use super::requests::{Caller, Outcome, Request, Stage};
 use headcount_base::{MonoMs, NodeId};
 use headcount_replication::forwarding::{
-    ChannelEnd, HOPS_MAX, Retries, RetryStep, SearchStep, Target, TargetSearch, TargetState,
-    Unanswered, Verdict, Waiting, pause_before_hop_ms,
+    ChannelEnd, Retries, RetryStep, SearchStep, Target, TargetSearch, TargetState, Unanswered,
+    Verdict, Waiting, pause_before_hop_ms,
 };
-use headcount_replication::{Contact, PrimaryRoute, RosterEntry};
+use headcount_replication::{Contact, RosterEntry};
 use headcount_store::{PopSource, PoppedElement};
 
 /// How long a node looks for a target.
@@ -65,7 +65,7 @@ impl Request {
         node: Option<NodeId>,
     ) -> Option<Stage> {
         let refused = Some(Stage::Returning(Some(Outcome::Refused(target))));
-        let hops = if self.caller == Caller::Ledger { HOPS_MAX } else { self.path.len() as u8 };
+        let hops = self.path.len() as u8;
         let Some(pause_ms) = pause_before_hop_ms(hops, matches!(target, Target::Primary(_))) else {
             return refused;
         };
@@ -134,7 +134,7 @@ impl Request {
                 Unanswered::Blocked(Waiting { resumes: true, is_cancelled: false })
             }
             _ if self.writes() => Unanswered::Writes,
-            _ => Unanswered::Reads,
+            _ => Unanswered::Repeatable,
         };
         let step = retries.channel_ended(end, unanswered, MonoMs::new(world.now_ms), SEARCH_MS);
         (self.at, self.retries, self.arrives_ms) = (at, retries, world.now_ms);
@@ -155,7 +155,7 @@ impl Request {
     }
 }
 
-/// Sends a machine's verdicts, and returns the requests that undo its missed pops.
+/// Sends a machine's verdicts, and returns the requests that put missed elements back.
 pub fn settle_pops(world: &mut Cluster, at: usize) -> Vec<Request> {
     let (now_ms, mono_ms) = (world.now_ms, world.now(at).mono_ms);
     let Some(role) = world.awake(at).map(|node| node.engine.leadership.primary_role().clone())
@@ -175,24 +175,10 @@ pub fn settle_pops(world: &mut Cluster, at: usize) -> Vec<Request> {
             .for_each(|it| world.servers[to].pops.receive(*it, &group, MonoMs::new(now_ms)));
         world.servers[at].pops.confirm(&group, &verdicts);
     }
-    if matches!(role.route(0, mono_ms), PrimaryRoute::Forward(_) | PrimaryRoute::NoQuorum) {
-        world.servers[at].pops.lose_role();
-    }
-    let missed = world.servers[at].pops.missed().into_iter().filter(|_| role.serves(mono_ms));
-    let undo = |ticket| {
-        let undo = world.servers[at].pops.undo(ticket)?;
-        world.servers[at].pops.release(ticket);
-        let push = Command::Push(u64::from_le_bytes(undo.request.try_into().ok()?));
-        Some(Request { caller: Caller::Ledger, ..Request::new(world, at, "queue", push) })
-    };
-    let mut requests: Vec<Request> = missed.filter_map(undo).collect();
-    if world.nodes[at].config.one_address.rules.quorum && role.serves(mono_ms) {
-        requests.extend(reclaim_pops(world, at));
-    }
-    requests
+    if role.serves(mono_ms) { reclaim_pops(world, at) } else { Vec::new() }
 }
 
-/// Has a primary with a quorum act on the verdicts for its group.
+/// Has a primary act on the verdicts for its group.
 fn reclaim_pops(world: &mut Cluster, at: usize) -> Vec<Request> {
     let group = world.group_of(at);
     let (mut missed, delivered): (Vec<Verdict>, Vec<Verdict>) =
@@ -212,14 +198,12 @@ fn reclaim_pops(world: &mut Cluster, at: usize) -> Vec<Request> {
         )
     });
     world.servers[at].pops.confirm(group, &delivered);
-    // A tenure from before `primary-quorum` was set serves until the next review, and reclaims
-    // nothing.
-    let elements = elements.expect("a node").unwrap_or_default();
+    let elements = elements.expect("a node").expect("a primary");
     let request = |(element, verdict): (PoppedElement, Verdict)| {
         let PopSource::List { value, .. } = &element.source else { unreachable!("no sorted set") };
         let stage = Stage::Reclaimed(world.request_probe(at), verdict);
         let request = Request::new(world, at, "queue", Command::Push(number(value)));
-        Request { caller: Caller::Ledger, stage, reclaimed: vec![element], ..request }
+        Request { caller: Caller::Primary, stage, reclaimed: vec![element], ..request }
     };
     elements.into_iter().zip(missed).map(request).collect()
 }

@@ -1,11 +1,11 @@
 //! Executes a request on the node that has it, or decides by the real routing where it goes.
 
 use super::cluster::Cluster;
-use super::commands::{Command, PREFIX, Reply, execute_with_ticket, return_element};
+use super::commands::{Command, PREFIX, Reply, execute_with_ticket};
 use super::forwarding::Hop;
-use headcount_base::{MonoMs, NodeId, key_slot};
+use headcount_base::{NodeId, key_slot};
 use headcount_replication::forwarding::{
-    Retries, RoutingFacts, Target, TargetSearch, Undo, Verdict,
+    Class, Retries, RoutingFacts, Target, TargetSearch, Verdict,
 };
 use headcount_replication::{Owner, QuorumOutcome, RosterEntry, Sender};
 use headcount_store::PoppedElement;
@@ -46,7 +46,7 @@ pub enum Caller {
     /// Nobody waits, and the request was refused or sent again. It must have no effect.
     Withdrawn,
     /// The primary returns a popped element.
-    Ledger,
+    Primary,
 }
 
 #[derive(Clone, Debug)]
@@ -72,7 +72,7 @@ pub struct Request {
     /// The machines that have forwarded the request, beginning with the client's.
     pub path: Vec<Hop>,
     pub pop_ticket: Option<u64>,
-    /// What a primary with a quorum returns to the queue.
+    /// What a primary returns to the queue.
     pub reclaimed: Vec<PoppedElement>,
     /// Whether the process of the client's own node has ended while the request was in progress.
     pub has_lost_home: bool,
@@ -172,19 +172,19 @@ impl Request {
         let owner = Some(owners.of(key_slot(PREFIX.as_bytes()), sender));
         let owner = owner.filter(|it| *it != Owner::ThisNode);
         let followers_min = if self.writes() { rules.followers_min() } else { 0 };
-        let role = Some(
-            engine.leadership.primary_role().route(followers_min, world.now(self.at.0).mono_ms),
-        );
+        let mono_ms = world.now(self.at.0).mono_ms;
+        let role = engine.leadership.primary_role().route(Class::Decision, followers_min, mono_ms);
+        let slots = engine.handles().slot_table;
+        let unreleased = slots.route_of_unreleased();
+        let role = unreleased.filter(|_| slots.is_unreleased(PREFIX.as_bytes())).unwrap_or(role);
         let target = RoutingFacts { owner, role, ..RoutingFacts::default() }.target();
         let is_online = |node: NodeId| roster.member(node).is_some_and(RosterEntry::is_online);
         let has_origin =
             self.path.last().is_none_or(|hop| is_online(NodeId::new(hop.at.0 as u32 + 1)));
         match (self.stage, target) {
-            (Stage::Blocked, _) if target != Target::Here || !has_origin => {
-                Some(Stage::Returning(None))
-            }
-            (_, Target::Here) => self.run(world),
-            (_, Target::AfterForwarding | Target::AfterHandover) => None,
+            (Stage::Blocked, _) if !target.is_here() || !has_origin => Some(Stage::Returning(None)),
+            (_, Target::Local | Target::AsPrimary) => self.run(world),
+            (_, Target::AfterForwarding | Target::AfterHandover | Target::AfterProbe) => None,
             (_, Target::Primary(node)) => {
                 self.forward(world, target, Some(node).filter(|it| is_online(*it)))
             }
@@ -200,18 +200,14 @@ impl Request {
     }
 
     fn run(&mut self, world: &mut Cluster) -> Option<Stage> {
-        let has_quorum = world.nodes[self.at.0].config.one_address.rules.quorum;
-        let is_own = has_quorum && self.path.is_empty() && self.command == Command::BlockingPop;
+        let holds_replies = world.role(self.at.0)?.holds_replies();
+        let is_own = self.path.is_empty() && self.command == Command::BlockingPop;
         let ticket = if is_own { Some(world.random.next()) } else { self.pop_ticket };
         let name = format!("{PREFIX}{}", self.key);
-        let reply =
-            world.with_keyspace(self.at.0, |keyspace, now_ms| match (self.caller, self.command) {
-                _ if !self.reclaimed.is_empty() => {
-                    Ok(keyspace.pop_records().return_popped(&self.reclaimed, now_ms).then_some(1))
-                }
-                (Caller::Ledger, Command::Push(it)) => return_element(keyspace, &name, it, now_ms),
-                (_, command) => execute_with_ticket(keyspace, &name, command, ticket, now_ms),
-            });
+        let reply = world.with_keyspace(self.at.0, |keyspace, now_ms| match &self.reclaimed[..] {
+            [] => execute_with_ticket(keyspace, &name, self.command, ticket, now_ms),
+            elements => Ok(keyspace.pop_records().return_popped(elements, now_ms).then_some(1)),
+        });
         let reply = reply.expect("the right type");
         if self.command == Command::BlockingPop && reply.is_none() {
             self.arrives_ms = world.now_ms + BLOCKED_MS;
@@ -219,12 +215,7 @@ impl Request {
         }
         (world.executions, self.pop_ticket) = (world.executions + 1, ticket);
         (self.executed, self.ordinal) = (Some((world.now_ms, reply)), world.executions);
-        let drain = has_quorum.then(|| world.request_probe(self.at.0));
-        if let Some((ticket, value)) = ticket.zip(reply).filter(|_| !has_quorum) {
-            let undo = Undo { db: 0, request: value.to_le_bytes().into() };
-            let now_ms = MonoMs::new(world.now_ms);
-            world.servers[self.at.0].pops.keep(ticket, undo, now_ms);
-        }
+        let drain = holds_replies.then(|| world.request_probe(self.at.0));
         Some(drain.map_or(Stage::Returning(Some(Outcome::Answered(reply))), Stage::Executed))
     }
 }

@@ -9,6 +9,8 @@ use headcount_base::{NodeId, key_slot};
 use headcount_replication::forwarding::Target;
 
 pub(super) const QUORUM: &str = "primary-quorum yes";
+/// Each side of a partition has a primary.
+pub(super) const EACH_SIDE: &str = "primary-quorum no";
 pub(super) const NO_QUORUM: Outcome = Outcome::Refused(Target::NoQuorum);
 
 pub(super) fn three(directives: &str) -> Run {
@@ -19,7 +21,7 @@ pub(super) fn three(directives: &str) -> Run {
 
 /// Runs a scenario with and without `primary-quorum` while clients work, and judges their history.
 fn in_both_modes(scenario: impl Fn(&mut Run)) {
-    for directives in ["", QUORUM] {
+    for directives in [EACH_SIDE, QUORUM] {
         let mut run = three(directives);
         run.pause_ms = Some(50);
         scenario(&mut run);
@@ -86,7 +88,7 @@ fn a_third_node_forwards_around_a_broken_link() {
 
 #[test]
 fn a_kill_is_noticed_at_once_and_a_freeze_after_the_timeout() {
-    for directives in ["", QUORUM] {
+    for directives in [EACH_SIDE, QUORUM] {
         for (fault, expected_ms) in
             [(Fault::Kill, 0..50), (Fault::Isolate(Way::Silent), 4_500..5_200)]
         {
@@ -107,9 +109,10 @@ fn a_kill_is_noticed_at_once_and_a_freeze_after_the_timeout() {
 
 #[test]
 fn a_minority_refuses_without_executing() {
-    for (directives, refusal) in
-        [(QUORUM, NO_QUORUM), ("min-replicas-to-write 1", Outcome::Refused(Target::NoReplicas))]
-    {
+    for (directives, refusal) in [
+        (QUORUM, NO_QUORUM),
+        ("primary-quorum no min-replicas-to-write 1", Outcome::Refused(Target::NoReplicas)),
+    ] {
         for at in [0, 2] {
             let mut run = three(directives);
             run.suffer(Fault::Isolate(Way::Silent), at, 5_200);
@@ -157,7 +160,7 @@ fn failover_outranks_priority_and_loses_no_reply() {
 
 #[test]
 fn a_node_that_starts_apart_with_a_slow_clock_does_not_take_the_role() {
-    let mut run = Run::start(1, &["main"; 2], "", 2);
+    let mut run = Run::start(1, &["main"; 2], EACH_SIDE, 2);
     for fault in
         [Fault::Kill, Fault::Isolate(Way::Silent), Fault::SetClock(-30_000), Fault::Recover]
     {
@@ -244,7 +247,9 @@ fn all_nodes_know_that_voters_are_missing_although_most_members_are_there() {
 
 #[test]
 fn elements_for_a_follower_that_is_cut_off_return_to_their_list() {
-    for (directives, outage_ms) in [("", 3_000), ("", 10_000), (QUORUM, 3_000), (QUORUM, 10_000)] {
+    for (directives, outage_ms) in
+        [(EACH_SIDE, 3_000), (EACH_SIDE, 10_000), (QUORUM, 3_000), (QUORUM, 10_000)]
+    {
         let mut run = three(directives);
         (0..3).for_each(|_| run.send(2, "queue", Command::BlockingPop));
         run.pass(500);
@@ -347,7 +352,7 @@ fn keys_that_move_have_one_primary_and_stay_available_whenever_a_node_fails() {
 
 #[test]
 fn a_second_primary_hands_out_no_job_that_arrives_from_the_first() {
-    let mut run = three("");
+    let mut run = three(EACH_SIDE);
     run.world.nodes[2].cannot_dial = true;
     run.suffer(Fault::Isolate(Way::Silent), 2, 6_000);
     assert_eq!(run.world.primary_at(2), Some(2));

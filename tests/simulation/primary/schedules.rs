@@ -32,7 +32,7 @@ pub enum Profile {
     Moves,
     /// `primary-quorum` and workers in BLPOP, which lose no job: one fault at a time.
     Jobs,
-    /// No `primary-quorum`: planned changes, short outages, and one broken link.
+    /// `primary-quorum no`: planned changes, short outages, and one broken link.
     Available,
 }
 
@@ -44,7 +44,7 @@ impl Profile {
             _ => &["main"; 5][..random.pick(&[3, 3, 3, 4, 5])],
         };
         let directives = match self {
-            Profile::Available => "",
+            Profile::Available => "primary-quorum no",
             Profile::EverySecond | Profile::Jobs => "primary-quorum yes cluster-node-timeout 3000",
             _ => "primary-quorum yes cluster-node-timeout 3000 appendfsync always",
         };

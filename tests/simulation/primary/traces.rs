@@ -5,6 +5,7 @@ use super::cluster::Way;
 use super::commands::Command as Request;
 use super::run::{Fault, Run};
 use headcount_base::NodeId;
+use headcount_replication::forwarding::Class;
 use headcount_replication::message::{ControlMessage, KIND_BATCH, KIND_CONTROL, KIND_STATES};
 use headcount_replication::{Packet, PeerFrame, PrimaryRoute, QuorumMessage};
 use std::error::Error;
@@ -34,10 +35,10 @@ impl Cluster {
     fn roles(&self) -> Vec<String> {
         let world = &self.run.world;
         let role = |at: usize| {
-            let route = world.engine(at)?.leadership.primary_role().route(0, world.now(at).mono_ms);
+            let route = world.role(at)?.route(Class::Decision, 0, world.now(at).mono_ms);
             let primary = world.primary_at(at)? as u32 + 1;
             let text = match route {
-                PrimaryRoute::Here => "executes commands".to_owned(),
+                PrimaryRoute::Here | PrimaryRoute::Local => "executes commands".to_owned(),
                 PrimaryRoute::Wait => "lets commands wait".to_owned(),
                 PrimaryRoute::Forward(next) if next == NodeId::new(primary) => {
                     format!("follows n{primary}")

@@ -3,9 +3,14 @@
 use super::plan::{Hardware, Setting};
 use headcount_config::{AppendFsync, Config};
 
-/// Returns the configuration with these directives, of which each is a name and a value.
+/// Most simulations run each command on its client's node, unless its key has a `primary-prefix`.
+const LOCAL_KEYS: &str = "local-prefix * single-server-view no";
+
+/// Returns the configuration with [`LOCAL_KEYS`] and these directives, of which each is a name and
+/// a value.
 pub fn config_of(directives: &str) -> Config {
-    let (mut config, words) = (Config::default(), Vec::from_iter(directives.split_whitespace()));
+    let words = [LOCAL_KEYS, directives].into_iter().flat_map(str::split_whitespace);
+    let (mut config, words) = (Config::default(), Vec::from_iter(words));
     for directive in words.chunks(2) {
         config.apply(directive[0], &directive[1..]).expect("a directive");
     }
