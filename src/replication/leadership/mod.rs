@@ -69,8 +69,8 @@ pub struct Leadership {
     levels: KeyLevels,
     /// When this node last was the primary of a majority, or heard from the primary.
     served_ms: MonoMs,
-    /// Whether this node reaches its primary only through a peer.
-    is_relayed: bool,
+    /// Since when this node can reach its primary only through a peer, if that is so.
+    relayed_ms: Option<MonoMs>,
     role: Arc<PrimaryRole>,
     roster: Roster,
     review: Review,

@@ -12,18 +12,20 @@ use headcount_base::MonoMs;
 const UNSERVED_MS: u64 = 1_800;
 /// A primary is silent after it has missed two heartbeats.
 const SILENT_MS: u64 = 1_000;
+/// Requests go through a peer only after the link to the primary has been down for this long. By
+/// then a node that was stalled has reconnected, so that its replies wait for its own copy (D2). If
+/// the primary has failed, the peer has noticed that, too. If only the link has fallen silent, the
+/// requests that were sent on it have been given up.
+const RELAY_DELAY_MS: u64 = 500;
 
 impl Leadership {
     /// Publishes whether this node is unserved. A node that knows that it has no majority is
     /// unserved at once.
-    ///
-    /// A node is served while a peer relays its requests, but its time runs on. When a primary falls
-    /// silent, each follower turns to another for a moment, which must not prolong the wait.
     pub(super) fn review_reach(&mut self, facts: Facts, now: Now) {
         // A node that was stalled, or has run a long script, has not read its messages meanwhile.
         let stalled_ms = facts.ticks.woke_ms().max(self.review.script_ms);
         self.served_ms = self.served_ms.max(stalled_ms).max(self.last_served_ms(facts, now));
-        let is_overdue = now.mono_ms >= self.served_ms + UNSERVED_MS && !self.is_relayed;
+        let is_overdue = now.mono_ms >= self.served_ms + UNSERVED_MS;
         let heard_ms = self.role.followed().and_then(|node| facts.peers.get(&node)?.heard_ms());
         self.role.set_primary_silent(heard_ms.is_none_or(|it| now.mono_ms.since(it) >= SILENT_MS));
         self.role.set_unserved(is_overdue || self.role.lacks_quorum());
@@ -31,21 +33,22 @@ impl Leadership {
 
     /// When this node becomes unserved unless it hears from a primary.
     pub(super) fn unserved_ms(&self) -> MonoMs {
-        let is_waiting = !self.role.is_unserved() && !self.is_relayed;
-        if is_waiting { self.served_ms + UNSERVED_MS } else { MonoMs::NEVER }
+        if self.role.is_unserved() { MonoMs::NEVER } else { self.served_ms + UNSERVED_MS }
+    }
+
+    /// Whether this node's requests for the primary go through a peer.
+    pub(super) fn uses_relay(&self, now: Now) -> bool {
+        self.relayed_ms.is_some_and(|since_ms| now.mono_ms >= since_ms + RELAY_DELAY_MS)
     }
 
     /// The last sign that a primary works, besides the arrival of a probe.
     fn last_served_ms(&self, facts: Facts, now: Now) -> MonoMs {
-        let followed = self
-            .role
-            .followed()
-            .filter(|_| !self.is_relayed)
-            .and_then(|node| facts.peers.get(&node));
+        let followed = self.role.followed().and_then(|node| facts.peers.get(&node));
         match (self.quorum.majority_tenure(), followed) {
             _ if !facts.is_serving || !self.settings.is_wanted => now.mono_ms,
             (Some(tenure), _) if tenure.confirmed() > 0 => tenure.confirmed_ms(),
             (None, _) if self.role.is_held() => now.mono_ms,
+            (_, Some(relay)) if self.uses_relay(now) => relay.heard_ms().unwrap_or_default(),
             (_, Some(peer)) if peer.is_up() => self.last_sign_of(peer).unwrap_or_default(),
             _ => MonoMs::ZERO,
         }
