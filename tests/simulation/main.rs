@@ -26,6 +26,7 @@ mod many_groups;
 mod members;
 mod moves;
 mod oracle_itself;
+mod order;
 mod primary;
 mod rare_limits;
 mod rare_races;

@@ -1,7 +1,7 @@
 //! The primary under faults: elections, forwarding and blocked clients, judged by the histories of
 //! ids, sessions, locks and queues.
 
-mod cluster;
+pub mod cluster;
 pub mod commands;
 mod forwarding;
 mod jobs;
@@ -10,12 +10,14 @@ mod members;
 mod moves;
 #[cfg(debug_assertions)]
 mod planted;
-mod requests;
-mod run;
+pub mod requests;
+pub mod run;
 mod scenarios;
 mod schedules;
 mod traces;
 mod verdict;
+mod waits;
+pub mod work;
 
 use schedules::Profile;
 

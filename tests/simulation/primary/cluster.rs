@@ -155,6 +155,12 @@ impl Cluster {
         }
     }
 
+    /// Draws the time that a request or reply takes from one machine to another.
+    pub fn delay_ms(&mut self, from: usize, to: usize) -> u64 {
+        self.random.between(1, self.delay_max_ms)
+            + self.network.ways_ms.get(&(from, to)).unwrap_or(&0)
+    }
+
     /// Advances to the next event, but not beyond `until_ms`.
     pub fn step(&mut self, until_ms: u64) {
         let keepalive_ms = (self.now_ms + 1).next_multiple_of(KEEPALIVE_MS);

@@ -4,12 +4,13 @@
 use super::cluster::{Cluster, Way};
 use super::commands::{Command, number};
 use super::requests::{Caller, Outcome, Request, Stage};
+use super::work::Work;
 use headcount_base::{MonoMs, NodeId};
 use headcount_replication::forwarding::{
-    ChannelEnd, Retries, RetryStep, SearchStep, Target, TargetSearch, TargetState, Unanswered,
-    Verdict, Waiting, pause_before_hop_ms,
+    ChannelEnd, Class, Retries, RetryStep, SearchStep, Target, TargetSearch, TargetState,
+    Unanswered, Verdict, Waiting, pause_before_hop_ms,
 };
-use headcount_replication::{Contact, RosterEntry};
+use headcount_replication::{Contact, PrimaryRole, RosterEntry};
 use headcount_store::{PopSource, PoppedElement};
 
 /// How long a node looks for a target.
@@ -38,7 +39,25 @@ impl Hop {
     }
 }
 
-impl Request {
+impl<W: Work> Request<W> {
+    /// Whether the machine that has the request knows that its channel was closed.
+    pub fn is_cancelled(&self, world: &Cluster) -> bool {
+        self.withdrawal.is_some_and(|(by, arrives_ms)| {
+            world.now_ms >= arrives_ms && world.way(by, self.at.0) == Way::Open
+        })
+    }
+
+    /// Whether a machine stops waiting for the reply to a read or an update (D6).
+    fn is_given_up_by(&self, world: &Cluster, at: (usize, u32)) -> bool {
+        let gives_up = |role: &PrimaryRole| {
+            role.is_unserved() && (self.command.is_repeatable() || role.is_primary_silent())
+        };
+        world.runs(at)
+            && world.is_awake(at.0)
+            && world.role(at.0).is_some_and(gives_up)
+            && self.class_on(world, at) != Class::Decision
+    }
+
     /// Returns whether the machine that has the request can work on it now.
     pub fn arrive(&mut self, world: &Cluster) -> bool {
         let has_arrived = world.now_ms >= self.arrives_ms
@@ -52,9 +71,9 @@ impl Request {
     }
 
     fn send_to(&mut self, world: &mut Cluster, to: (usize, u32), pause_ms: u64) {
+        let delay_ms = world.delay_ms(self.at.0, to.0);
         (self.from, self.at, self.search) = (Some(self.at.0), to, None);
-        let delay_max_ms = world.delay_max_ms;
-        self.arrives_ms = world.now_ms + pause_ms + world.random.between(1, delay_max_ms);
+        self.arrives_ms = world.now_ms + pause_ms + delay_ms;
     }
 
     /// Sends the request to a node, or goes on searching if there is none or no link to it.
@@ -80,7 +99,10 @@ impl Request {
             self.arrives_ms = world.now_ms + pause_ms;
             return None;
         };
-        if self.path.is_empty() && self.command == Command::BlockingPop {
+        if let Some(stage) = node.and_then(|node| self.begin_sending(world, node)) {
+            return Some(stage);
+        }
+        if self.path.is_empty() && self.command.blocks() {
             self.pop_ticket = Some(world.random.next());
         }
         self.send_to(world, hop.to, pause_ms);
@@ -120,8 +142,9 @@ impl Request {
     }
 
     /// Has a machine whose link has ended decide about the request. Returns the copy beyond it.
-    pub fn notice_broken_link(&mut self, world: &Cluster) -> Option<Request> {
-        let index = self.path.iter().position(|hop| hop.is_broken(world));
+    pub fn notice_broken_link(&mut self, world: &mut Cluster) -> Option<Request<W>> {
+        let has_ended = |hop: &Hop| hop.is_broken(world) || self.is_given_up_by(world, hop.at);
+        let index = self.path.iter().position(has_ended);
         let index = index.filter(|_| self.caller == Caller::Client)?;
         let mut orphan = self.clone();
         let Hop { at, to, target, mut retries } = self.path.drain(index..).next()?;
@@ -129,16 +152,17 @@ impl Request {
         let is_unread =
             has_stopped && self.at == to && self.from == Some(at.0) && self.executed.is_none();
         let end = if is_unread { ChannelEnd::Closed } else { ChannelEnd::Broken };
-        let unanswered = match self.command {
-            Command::BlockingPop => {
+        let unanswered = match &self.command {
+            it if it.blocks() => {
                 Unanswered::Blocked(Waiting { resumes: true, is_cancelled: false })
             }
-            _ if self.writes() => Unanswered::Writes,
-            _ => Unanswered::Repeatable,
+            it if it.is_repeatable() => Unanswered::Repeatable,
+            _ => Unanswered::Writes,
         };
         let step = retries.channel_ended(end, unanswered, MonoMs::new(world.now_ms), SEARCH_MS);
         (self.at, self.retries, self.arrives_ms) = (at, retries, world.now_ms);
         (self.from, self.search, self.executed) = (None, None, None);
+        (self.has_counts, self.written) = (false, None);
         (self.stage, orphan.caller) = match step {
             RetryStep::Resend { pause_ms, search } => {
                 (self.search, self.arrives_ms) = (Some(search), world.now_ms + pause_ms);
@@ -151,6 +175,9 @@ impl Request {
             RetryStep::Unknown => (Stage::Returning(Some(Outcome::Closed)), Caller::Gone),
             RetryStep::Unblock | RetryStep::LoseWatch => unreachable!("no client asks for these"),
         };
+        if W::IS_BY_CLASS && orphan.caller == Caller::Withdrawn {
+            orphan.withdrawal = Some((at.0, world.now_ms + world.delay_ms(at.0, to.0)));
+        }
         Some(orphan)
     }
 }

@@ -1,9 +1,12 @@
 //! Executes a request on the node that has it, or decides by the real routing where it goes.
 
 use super::cluster::Cluster;
-use super::commands::{Command, PREFIX, Reply, execute_with_ticket};
+use super::commands::{Command, PREFIX, Reply};
 use super::forwarding::Hop;
+use super::waits::DrainWait;
+use super::work::{Execution, Work};
 use headcount_base::{NodeId, key_slot};
+use headcount_config::KeyLevel;
 use headcount_replication::forwarding::{
     Class, Retries, RoutingFacts, Target, TargetSearch, Verdict,
 };
@@ -28,11 +31,17 @@ pub enum Outcome {
 pub enum Stage {
     #[default]
     Routing,
+    /// The request is forwarded once its target has the earlier writes of its client.
+    Sending(DrainWait),
+    /// The request waits for this drain, whose probe brings the counts of the other nodes.
+    Fetching(u64),
     /// A reclaimed element waits for a majority to confirm this drain, which ends its verdict.
     Reclaimed(u64, Verdict),
     Blocked,
     /// The reply waits for this drain.
     Executed(u64),
+    /// The reply waits until the node that has forwarded the request has its writes.
+    Showing(DrainWait),
     /// The outcome is on its way to the client's node, which routes the request again without one.
     Returning(Option<Outcome>),
 }
@@ -49,10 +58,18 @@ pub enum Caller {
     Primary,
 }
 
+/// Where a request has written.
+#[derive(Clone, Copy, Debug)]
+pub struct Written {
+    /// The machine and its boot.
+    pub at: (usize, u32),
+    pub drain: u64,
+}
+
 #[derive(Clone, Debug)]
-pub struct Request {
+pub struct Request<W = Command> {
     pub key: &'static str,
-    pub command: Command,
+    pub command: W,
     pub caller: Caller,
     pub asked_ms: u64,
     /// When a node has executed the command, and with what result.
@@ -76,10 +93,17 @@ pub struct Request {
     pub reclaimed: Vec<PoppedElement>,
     /// Whether the process of the client's own node has ended while the request was in progress.
     pub has_lost_home: bool,
+    /// Whether a probe has fetched the counts of the other nodes since the request arrived.
+    pub has_counts: bool,
+    pub written: Option<Written>,
+    /// The drain of the client's node that has the last write of the same connection.
+    pub earlier_drain: Option<u64>,
+    /// The machine that has withdrawn the request, and when word of that can reach the next one.
+    pub withdrawal: Option<(usize, u64)>,
 }
 
-impl Request {
-    pub fn new(world: &Cluster, at: usize, key: &'static str, command: Command) -> Request {
+impl<W: Work> Request<W> {
+    pub fn new(world: &Cluster, at: usize, key: &'static str, command: W) -> Request<W> {
         Request {
             key,
             command,
@@ -98,6 +122,10 @@ impl Request {
             pop_ticket: None,
             reclaimed: Vec::new(),
             has_lost_home: false,
+            has_counts: false,
+            written: None,
+            earlier_drain: None,
+            withdrawal: None,
         }
     }
 
@@ -114,16 +142,13 @@ impl Request {
         self.path.first().map_or(self.at, |hop| hop.at)
     }
 
-    pub fn writes(&self) -> bool {
-        !matches!(self.command, Command::Get | Command::ReadJob(_))
-    }
-
     /// Takes all steps that are due. Returns the copy that goes on beyond a broken link, if any.
-    pub fn advance(&mut self, world: &mut Cluster) -> Option<Request> {
+    pub fn advance(&mut self, world: &mut Cluster) -> Option<Request<W>> {
         let orphan = self.notice_broken_link(world);
         self.has_lost_home = self.caller == Caller::Client && !world.runs(self.home());
         if !world.runs(if self.caller == Caller::Client { self.home() } else { self.at })
             || world.now_ms >= self.asked_ms + PATIENCE_MS
+            || self.is_cancelled(world)
         {
             self.end(world, Outcome::Closed);
         }
@@ -136,86 +161,107 @@ impl Request {
 
     fn next_stage(&mut self, world: &mut Cluster) -> Option<Stage> {
         let (at, engine) = (self.at.0, world.engine(self.at.0)?);
-        let outcome =
-            |first, last| engine.leadership.primary_role().confirmations.outcome(&(first..=last));
         let closed = Some(Stage::Returning(Some(Outcome::Closed)));
         match self.stage {
             Stage::Returning(outcome) => self.send_back(world, outcome),
-            Stage::Reclaimed(drain, verdict) => match outcome(drain, drain)? {
-                QuorumOutcome::Confirmed => {
-                    let group = world.group_of(at);
-                    world.servers[at].pops.confirm(group, &[verdict]);
-                    self.run(world)
+            Stage::Reclaimed(drain, verdict) => {
+                match self.outcome(world, drain, Class::Decision)? {
+                    QuorumOutcome::Confirmed => {
+                        let group = world.group_of(at);
+                        world.servers[at].pops.confirm(group, &[verdict]);
+                        self.run(world, Target::AsPrimary)
+                    }
+                    QuorumOutcome::Unknown => closed,
                 }
-                QuorumOutcome::Unknown => closed,
-            },
-            Stage::Executed(drain) if outcome(drain, drain)? == QuorumOutcome::Unknown => closed,
-            Stage::Executed(drain) => {
-                if engine.settings().syncs_before_sending
-                    && engine.handles().progress.durable() < drain
-                {
-                    world.begin_sync(at);
-                    return None;
-                }
-                Some(Stage::Returning(Some(Outcome::Answered(self.executed?.1))))
             }
+            Stage::Sending(wait) => self.await_target(world, wait),
+            Stage::Fetching(drain) => self.await_counts(world, drain),
+            Stage::Executed(drain) => self.await_majority(world, drain),
+            Stage::Showing(wait) => self.reply().filter(|_| self.is_over(world, wait)),
             _ if !engine.handles().readiness.is_ready() => closed,
             Stage::Routing | Stage::Blocked => self.route(world),
         }
     }
 
-    fn route(&mut self, world: &mut Cluster) -> Option<Stage> {
-        let engine = world.engine(self.at.0)?;
-        let rules = world.nodes[self.at.0].config.one_address.rules;
-        let (owners, roster) = (engine.handles().slot_table.owners(), engine.leadership.roster());
+    /// The class of the request on a running machine. A read after WATCH is a decision unless that
+    /// machine is in step (D4).
+    pub(super) fn class_on(&self, world: &Cluster, at: (usize, u32)) -> Class {
+        let is_in_step = world.role(at.0).is_some_and(|it| it.is_in_step(world.now(at.0).mono_ms));
+        match (self.command.class(), self.command.watcher()) {
+            (Class::Read, Some(watcher)) if watcher != at && !is_in_step => Class::Decision,
+            (class, _) => class,
+        }
+    }
+
+    fn target(&self, world: &Cluster) -> Option<Target> {
+        let (at, role) = (self.at.0, world.role(self.at.0)?);
+        let (class, slots) =
+            (self.class_on(world, self.at), world.engine(at)?.handles().slot_table);
         let sender = if self.path.is_empty() { Sender::Client } else { Sender::Peer };
-        let owner = Some(owners.of(key_slot(PREFIX.as_bytes()), sender));
+        let owner = Some(slots.owners().of(key_slot(PREFIX.as_bytes()), sender));
         let owner = owner.filter(|it| *it != Owner::ThisNode);
-        let followers_min = if self.writes() { rules.followers_min() } else { 0 };
-        let mono_ms = world.now(self.at.0).mono_ms;
-        let role = engine.leadership.primary_role().route(Class::Decision, followers_min, mono_ms);
-        let slots = engine.handles().slot_table;
-        let unreleased = slots.route_of_unreleased();
-        let role = unreleased.filter(|_| slots.is_unreleased(PREFIX.as_bytes())).unwrap_or(role);
-        let target = RoutingFacts { owner, role, ..RoutingFacts::default() }.target();
+        let rules = world.nodes[at].config.one_address.rules;
+        let followers_min = if self.command.writes() { rules.followers_min() } else { 0 };
+        let lacks_counts = W::IS_BY_CLASS && role.holds_replies() && !self.has_counts;
+        let awaits_release = class == Class::Decision && slots.is_unreleased(PREFIX.as_bytes());
+        let unreleased = slots.route_of_unreleased().filter(|_| awaits_release);
+        let role = unreleased.unwrap_or(role.route(class, followers_min, world.now(at).mono_ms));
+        Some(RoutingFacts { owner, role, lacks_counts, ..RoutingFacts::default() }.target())
+    }
+
+    fn route(&mut self, world: &mut Cluster) -> Option<Stage> {
+        let (target, roster) = (self.target(world)?, world.roster(self.at.0)?);
         let is_online = |node: NodeId| roster.member(node).is_some_and(RosterEntry::is_online);
         let has_origin =
             self.path.last().is_none_or(|hop| is_online(NodeId::new(hop.at.0 as u32 + 1)));
+        self.has_counts &= target.is_here();
         match (self.stage, target) {
             (Stage::Blocked, _) if !target.is_here() || !has_origin => Some(Stage::Returning(None)),
-            (_, Target::Local | Target::AsPrimary) => self.run(world),
-            (_, Target::AfterForwarding | Target::AfterHandover | Target::AfterProbe) => None,
+            (_, Target::Local | Target::AsPrimary) => self.run(world, target),
+            (_, Target::AfterProbe) => Some(Stage::Fetching(world.request_probe(self.at.0))),
+            (_, Target::AfterForwarding | Target::AfterHandover) => None,
             (_, Target::Primary(node)) => {
                 self.forward(world, target, Some(node).filter(|it| is_online(*it)))
             }
-            (_, Target::Group(it)) => self.forward(
-                world,
-                target,
-                roster.first_of(owners.name(it), RosterEntry::is_online),
-            ),
+            (_, Target::Group(it)) => {
+                let owners = world.engine(self.at.0)?.handles().slot_table.owners();
+                self.forward(
+                    world,
+                    target,
+                    roster.first_of(owners.name(it), RosterEntry::is_online),
+                )
+            }
             (_, Target::NoQuorum | Target::NoReplicas) => {
                 Some(Stage::Returning(Some(Outcome::Refused(target))))
             }
         }
     }
 
-    fn run(&mut self, world: &mut Cluster) -> Option<Stage> {
-        let holds_replies = world.role(self.at.0)?.holds_replies();
-        let is_own = self.path.is_empty() && self.command == Command::BlockingPop;
-        let ticket = if is_own { Some(world.random.next()) } else { self.pop_ticket };
-        let name = format!("{PREFIX}{}", self.key);
-        let reply = world.with_keyspace(self.at.0, |keyspace, now_ms| match &self.reclaimed[..] {
-            [] => execute_with_ticket(keyspace, &name, self.command, ticket, now_ms),
-            elements => Ok(keyspace.pop_records().return_popped(elements, now_ms).then_some(1)),
+    fn run(&mut self, world: &mut Cluster, target: Target) -> Option<Stage> {
+        let (at, role) = (self.at, world.role(self.at.0)?);
+        let holds_reply = target == Target::AsPrimary && role.holds_replies();
+        let keeps_origin = role.is_unserved() && role.set_keeps_origin(KeyLevel::ByClass);
+        let is_own = self.path.is_empty() && self.command.blocks();
+        let pop_ticket = if is_own { Some(world.random.next()) } else { self.pop_ticket };
+        let name = &format!("{PREFIX}{}", self.key);
+        let reply = world.with_keyspace(at.0, |keyspace, now_ms| match &self.reclaimed[..] {
+            [] => {
+                let execution = Execution { keyspace, name, at, pop_ticket, keeps_origin, now_ms };
+                self.command.execute(execution)
+            }
+            elements => keyspace.pop_records().return_popped(elements, now_ms).then_some(1),
         });
-        let reply = reply.expect("the right type");
-        if self.command == Command::BlockingPop && reply.is_none() {
+        if self.command.blocks() && reply.is_none() {
             self.arrives_ms = world.now_ms + BLOCKED_MS;
             return Some(Stage::Blocked);
         }
-        (world.executions, self.pop_ticket) = (world.executions + 1, ticket);
+        (world.executions, self.pop_ticket) = (world.executions + 1, pop_ticket);
         (self.executed, self.ordinal) = (Some((world.now_ms, reply)), world.executions);
-        let drain = holds_replies.then(|| world.request_probe(self.at.0));
-        Some(drain.map_or(Stage::Returning(Some(Outcome::Answered(reply))), Stage::Executed))
+        let drain = world.engine(at.0)?.handles().progress.ticket();
+        self.written = self.command.writes().then_some(Written { at, drain });
+        match holds_reply {
+            true => Some(Stage::Executed(world.request_probe(at.0))),
+            false => self.begin_reply(world),
+        }
     }
 }

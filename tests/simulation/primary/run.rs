@@ -28,6 +28,8 @@ pub enum Fault {
     Isolate(Way),
     /// Cuts the link to the machine with this index.
     Cut(usize, Way),
+    /// Delays all packets from and to the machine by this number of milliseconds.
+    Slow(u64),
     SetClock(i64),
     /// Runs FAILOVER.
     Failover,
@@ -61,8 +63,14 @@ impl Run {
     pub fn start(seed: u64, groups: &[&'static str], directives: &str, delay_max_ms: u64) -> Run {
         let directives = format!("primary-prefix {PREFIX} {directives}");
         let mut world = Cluster::new(seed, &directives, delay_max_ms);
-        let all: Vec<usize> = groups.iter().map(|group| world.add(group)).collect();
-        all.into_iter().for_each(|at| world.start(at));
+        groups.iter().for_each(|group| _ = world.add(group));
+        Run::of(world)
+    }
+
+    /// Starts all machines, of which the first is the primary.
+    pub fn of(mut world: Cluster) -> Run {
+        let (group, delay_max_ms) = (world.nodes[0].group, world.delay_max_ms);
+        (0..world.nodes.len()).for_each(|at| world.start(at));
         let (open, ended, pause_ms, has_only_jobs, offsets_ms, next_ms) = Default::default();
         let mut run = Run {
             world,
@@ -78,7 +86,7 @@ impl Run {
         run.pass(20 * delay_max_ms + 100);
         if run.world.primary_at(0) != Some(0) {
             let failed_over = run.world.operate(0, |engine, _, now| {
-                engine.leadership.fail_over(groups[0], Some(NodeId::new(1)), now)
+                engine.leadership.fail_over(group, Some(NodeId::new(1)), now)
             });
             failed_over.expect("a node").expect("a successor");
             run.world.rouse(0);
@@ -95,6 +103,10 @@ impl Run {
             Fault::Kill => world.kill(at),
             Fault::Isolate(way) => (0..count).for_each(|other| world.set_way(at, other, way)),
             Fault::Cut(other, way) => world.set_way(at, other % count, way),
+            Fault::Slow(ms) => {
+                let ways = (0..count).flat_map(|other| [(at, other), (other, at)]);
+                world.network.ways_ms.extend(ways.map(|way| (way, ms)));
+            }
             Fault::FillDisk => world.nodes[at].disk_state = DiskState::Full,
             Fault::SetClock(ms) => {
                 world.nodes[at].offset_ms = ms;
@@ -147,6 +159,7 @@ impl Run {
     /// Ends all faults, except those of clocks.
     pub fn recover(&mut self) {
         self.world.network.heal();
+        self.world.network.ways_ms.clear();
         (0..self.world.nodes.len()).for_each(|at| self.apply(Fault::Recover, at));
     }
 
