@@ -4,7 +4,7 @@ import collections
 import pathlib
 import re
 
-from servers import has_groups, has_one_address
+from servers import has_classes, has_groups, has_one_address
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 WORK = ROOT / "target" / "compat"
@@ -16,6 +16,8 @@ GROUPS = ROOT / "tests" / "compat" / "groups.md"
 # What cannot hold behind one address, and what else cannot there with two groups.
 ONE_ADDRESS = ROOT / "tests" / "compat" / "one-address.md"
 ONE_ADDRESS_GROUPS = ROOT / "tests" / "compat" / "one-address-groups.md"
+# What holds behind one address only with `primary-prefix *`.
+CLASSES = ROOT / "tests" / "compat" / "classes.md"
 # The error for keys of several slots. Redis's runner and redis-py both drop its code.
 CROSS_SLOT = re.compile("Keys in request don't hash to the same slot")
 # Of what redis-server passes.
@@ -42,7 +44,8 @@ def pages(topology: str) -> list[pathlib.Path]:
     if topology == "one-node":
         return [DIFFERENCES]
     if has_one_address(topology):
-        return [DIFFERENCES, PEERS, ONE_ADDRESS, *([ONE_ADDRESS_GROUPS] if has_groups(topology) else [])]
+        classes = [CLASSES] if has_classes(topology) else []
+        return [DIFFERENCES, PEERS, *classes, ONE_ADDRESS, *([ONE_ADDRESS_GROUPS] if has_groups(topology) else [])]
     return [DIFFERENCES, PEERS, GROUPS] if has_groups(topology) else [DIFFERENCES, PEERS]
 
 

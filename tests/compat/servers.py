@@ -25,10 +25,13 @@ TOPOLOGIES = {
     "other-group": ["main", "b"],
     "moving-slots": ["main", "b"],
     "one-address": ["main", "main", "main"],
+    "one-address-primary": ["main", "main", "main"],
     "one-address-groups": ["main", "b", "main", "b"],
 }
-# The settings of the topologies whose clients reach the nodes through a round-robin proxy.
-AS_ONE_SERVER = ["--primary-prefix", "*", "--single-server-view", "yes"]
+# The suites' own directives in the topologies without a proxy. These cover what is not the default: a node that executes every command
+# itself, and groups that each show only their own keys. Other programs get the default there.
+WITHOUT_VIEW = ["--single-server-view", "no"]
+SUITE_SETTINGS = {"three-nodes": ["--local-prefix", "*", *WITHOUT_VIEW], "other-group": WITHOUT_VIEW, "moving-slots": WITHOUT_VIEW}
 # The slots of the group `b` in `one-address-groups`. The suite blocks on none of them, so INFO of `main` shows all who wait.
 SHARED_SLOTS = "0 499"
 # Time for which the slots stay in one group while they move back and forth.
@@ -57,8 +60,8 @@ class Cluster:
     def __init__(self, topology, program, settings=()):
         self.nodes, self.mover, self.moves = [], None, 0
         self.is_over, self.balancer = threading.Event(), None
-        if has_one_address(topology):
-            settings = [*settings, *AS_ONE_SERVER]
+        if topology == "one-address-primary":
+            settings = [*settings, "--primary-prefix", "*"]
         try:
             self.start(TOPOLOGIES[topology], program, settings)
             if topology == "one-address-groups":
@@ -143,10 +146,15 @@ def has_one_address(topology):
     return topology.startswith("one-address")
 
 
+def has_classes(topology):
+    """Whether the connections of a suite reach several nodes, each of which runs counts and reads itself."""
+    return has_one_address(topology) and topology != "one-address-primary"
+
+
 def start(kind, program, topology, settings=()):
-    """Starts Headcount in a topology. Redis, with which it is compared, is always one server."""
+    """Starts Headcount in a topology, for a suite. Redis, with which it is compared, is always one server."""
     if kind == "headcount" and topology != "one-node":
-        return Cluster(topology, program, settings)
+        return Cluster(topology, program, [*settings, *SUITE_SETTINGS.get(topology, [])])
     return Server(kind, program, settings)
 
 
@@ -154,7 +162,7 @@ def main():
     if len(sys.argv) < 4 or sys.argv[1] not in TOPOLOGIES:
         raise SystemExit(f"{__doc__}The topologies are {', '.join(TOPOLOGIES)}.")
     topology, program, *command = sys.argv[1:]
-    server = start("headcount", os.path.abspath(program), topology)
+    server = Server("headcount", program) if topology == "one-node" else Cluster(topology, program)
     values = {"{port}": str(server.port), "{groups}": "groups" if has_groups(topology) else ""}
     try:
         code = subprocess.run([values.get(word, word) for word in command]).returncode
