@@ -170,20 +170,28 @@ async fn share_lock(scene: &Scene) -> Verdict {
     join(threads(WORKERS, compete)).await
 }
 
-/// No job is delivered twice, and none is lost unless a pop has ended in doubt.
+/// No job is delivered twice, and none is lost unless a pop has ended in doubt, or a blocking one
+/// was interrupted on a node that ended before it could tell the primary.
 async fn work_on_jobs(scene: &Scene) -> Verdict {
     let (key, delivered, doubts) = (("jobs", 0), &RefCell::new(BTreeSet::new()), &Cell::new(0));
+    let blocking_pops = &RefCell::new(Vec::new());
     let work = |worker| async move {
         loop {
             scene.pause(300).await;
             let mut connection = Connection::from_pool(scene).await;
-            match connection.call(key, Plain([BlockingPop, Pop][worker as usize])).await?.flatten()
-            {
+            let (pop, asked_ms) = ([BlockingPop, Pop][worker as usize], scene.now_ms());
+            let job = connection.call(key, Plain(pop)).await?.flatten();
+            if connection.is_in_doubt {
+                doubts.update(|it| it + 1);
+            } else if pop == BlockingPop {
+                blocking_pops.borrow_mut().push((connection.node, asked_ms..=scene.now_ms()));
+            }
+            match job {
                 Some(LAST_JOB) => return Ok(()),
                 Some(job) => demand(delivered.borrow_mut().insert(job), || {
                     format!("job {job} is delivered twice")
                 })?,
-                None => doubts.update(|it| it + usize::from(connection.is_in_doubt)),
+                None => {}
             }
         }
     };
@@ -202,7 +210,10 @@ async fn work_on_jobs(scene: &Scene) -> Verdict {
     }));
     join(tasks).await?;
     let lost = &accepted - &*delivered.borrow();
-    demand(lost.len() <= doubts.get(), || format!("the jobs {lost:?} are lost"))
+    let is_unreported =
+        |(node, span): &(usize, _)| scene.with(|it| it.troubles.ends_after_fault(*node, span));
+    let unreported = blocking_pops.take().into_iter().filter(is_unreported).count();
+    demand(lost.len() <= doubts.get() + unreported, || format!("the jobs {lost:?} are lost"))
 }
 
 /// Threads that raise a number by WATCH, GET and a transaction never get the same one (D4).

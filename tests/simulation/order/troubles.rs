@@ -116,6 +116,19 @@ impl Troubles {
         self.all.iter().filter(halts).any(|it| it.at == node && it.meets(&span, 0))
     }
 
+    /// Whether a fault has begun in a time span, and the process of a node was ended while it
+    /// lasted.
+    pub fn ends_after_fault(&self, node: usize, span: &RangeInclusive<u64>) -> bool {
+        let ends = self
+            .all
+            .iter()
+            .filter(|it| it.at == node && matches!(it.fault, Fault::Kill | Fault::Stop));
+        let mut onsets = self.all.iter().filter(|it| it.meets(span, 0));
+        onsets.any(|fault| {
+            ends.clone().any(|end| fault.meets(&(end.began_ms..=end.began_ms), fault.for_ms))
+        })
+    }
+
     /// Whether a time span meets the first `for_ms` of any fault.
     pub fn meets_onset(&self, span: RangeInclusive<u64>, for_ms: u64) -> bool {
         self.all.iter().any(|it| it.meets(&span, for_ms))

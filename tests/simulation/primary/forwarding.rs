@@ -42,7 +42,7 @@ impl Hop {
 impl<W: Work> Request<W> {
     /// Whether the machine that has the request knows that its channel was closed.
     pub fn is_cancelled(&self, world: &Cluster) -> bool {
-        self.withdrawal.is_some_and(|(by, arrives_ms)| {
+        self.closing.is_some_and(|(by, arrives_ms)| {
             world.now_ms >= arrives_ms && world.way(by, self.at.0) == Way::Open
         })
     }
@@ -175,8 +175,8 @@ impl<W: Work> Request<W> {
             RetryStep::Unknown => (Stage::Returning(Some(Outcome::Closed)), Caller::Gone),
             RetryStep::Unblock | RetryStep::LoseWatch => unreachable!("no client asks for these"),
         };
-        if W::IS_BY_CLASS && orphan.caller == Caller::Withdrawn {
-            orphan.withdrawal = Some((at.0, world.now_ms + world.delay_ms(at.0, to.0)));
+        if W::IS_BY_CLASS {
+            orphan.closing = Some((at.0, world.now_ms + world.delay_ms(at.0, to.0)));
         }
         Some(orphan)
     }

@@ -98,8 +98,8 @@ pub struct Request<W = Command> {
     pub written: Option<Written>,
     /// The drain of the client's node that has the last write of the same connection.
     pub earlier_drain: Option<u64>,
-    /// The machine that has withdrawn the request, and when word of that can reach the next one.
-    pub withdrawal: Option<(usize, u64)>,
+    /// The machine that has closed the channel, and when word of that can reach the next one.
+    pub closing: Option<(usize, u64)>,
 }
 
 impl<W: Work> Request<W> {
@@ -125,7 +125,7 @@ impl<W: Work> Request<W> {
             has_counts: false,
             written: None,
             earlier_drain: None,
-            withdrawal: None,
+            closing: None,
         }
     }
 
