@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use headcount_client::Client;
 
-use crate::forwarding::{await_online, call, last, pipeline};
+use crate::forwarding::{assert_error, await_online, call, last, pipeline};
 use crate::nodes::Cluster;
 use crate::support::eventually;
 
@@ -108,4 +108,13 @@ fn watch_and_scripts_lose_no_update() {
     let sum: usize = added.iter().sum();
     assert!(sum >= 90, "{sum}");
     assert_eq!(call(&mut cluster.server(1).connect(), "GET balance"), format!("\"{sum}\""));
+}
+
+#[test]
+fn a_read_only_script_cannot_write_on_any_node() {
+    let cluster = start(3, &[]);
+    for client in &mut pool(&cluster) {
+        let refusal = call(client, "EVAL_RO \"redis.call('DEL', KEYS[1])\" 1 a");
+        assert_error(&refusal, "ERR Write commands are not allowed from read-only scripts");
+    }
 }

@@ -4,6 +4,7 @@ use super::routing::refusal_with_groups;
 use super::target::{NO_QUORUM, NO_REPLICAS};
 use super::*;
 use crate::call::MANY;
+use crate::request::forwarding::may_write;
 use crate::shared::lua::{ThreadState, is_brief, log, with_state};
 use crate::shared::script_refusals as refusals;
 use crate::table::CommandGroup;
@@ -248,6 +249,10 @@ impl Calls<'_, '_, '_> {
 
     /// The error for a command that needs keys of another node.
     fn refusal_by_groups(&mut self, request: &ResolvedRequest<'_>) -> Option<String> {
+        // A read-only script is refused such a command on every node.
+        if self.is_read_only && may_write(request.entry) {
+            return None;
+        }
         let mut placement = self.batch.placement(request, &self.session);
         if placement.needs_primary() {
             // As in Redis, a script that has written may finish without followers.

@@ -159,7 +159,7 @@ impl BoardState {
             .concat(),
         );
         problems.iter_mut().for_each(|problem| problem.is_own = true);
-        problems.extend(find(&[peers::CHECKS, groups::OUTAGES, away::CHECKS].concat()));
+        problems.extend(find(&[groups::OUTAGES, peers::CHECKS, away::CHECKS].concat()));
         let consequences = find(service::CONSEQUENCES).into_iter();
         problems.extend(consequences.map(|problem| Problem { is_own: true, ..problem }));
         problems.extend(find(&[groups::CHECKS, garbage::CHECKS].concat()));

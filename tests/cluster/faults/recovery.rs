@@ -39,7 +39,9 @@ fn expect_status(site: &Site, port: u16, problems: &[&str], groups: &[&str], key
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         // A busy machine may rightly be reported, which has nothing to do with the disaster.
         let relevant = list("problems").filter(|it| !it.to_string().contains("The disk is slow"));
-        // The manual's cluster has groups of two before and after each disaster.
+        // The manual's cluster has groups of two, which lose their majority with one node.
+        let lacks_majority = |it: &Value| text(&it["title"]).contains("no primary with a majority");
+        let relevant = relevant.filter(|it| problems.is_empty() || !lacks_majority(it));
         let kinds = relevant.map(|it| text(&it["kind"])).filter(|kind| kind != "group-of-two");
         let kinds = Vec::from_iter(kinds);
         let states = list("groups").filter(|it| it["state"] != "ok");
@@ -200,6 +202,7 @@ fn a_group_that_has_started_empty_takes_a_backup_without_being_named() {
     expect(&site, 7001, |key| if of_b.contains(&key) { 1_000 } else { 1_007 });
     let problems = ["peer-away", "single-copy"];
     expect_status(&site, 7001, &[&["data-lost"], &problems[..]].concat(), &["b data-lost"], KEYS);
+    site.run("redis-cli -p 7009 CLUSTER FAILOVER TAKEOVER");
     site.run("headcount restore counts.hcb --port 7001");
     expect(&site, 7001, |_| 1_007);
     expect_status(&site, 7001, &problems, &["b degraded"], KEYS);
