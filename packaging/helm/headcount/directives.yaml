@@ -185,7 +185,7 @@ list-max-ziplist-size: number
 list-max-ziplist-value: inert
 loading-process-events-interval-bytes: inert
 loadmodule: lines
-local-prefix: string
+local-prefix: list
 locale-collate: inert
 log-format: string
 log-timestamp-format: inert

@@ -82,8 +82,8 @@ impl SingleServerView {
     }
 
     /// Sends a message to the peers that have subscribers for it, and returns the number of these
-    /// subscribers. A peer whose subscriptions are unknown gets every message. For each peer, one of
-    /// the counters `sent` and `dropped` rises.
+    /// subscribers. A peer whose subscriptions are unknown gets every message. For each peer, one
+    /// of the counters `sent` and `dropped` rises.
     pub(crate) fn publish(&self, post: Post<'_>, [sent, dropped]: [&AtomicU64; 2]) -> usize {
         let mut total = 0_usize;
         let mut state = self.state.lock();
