@@ -196,7 +196,15 @@ impl Lane {
         // Behind one address a connection keeps its node, so this is decided for the whole file.
         let stays = topology.has_one_address()
             && (!may_move || blocks.iter().flatten().any(PlannedStep::needs_all_slots));
-        let mut replay = Replay { path, rng, connections, last: None, nodes: Vec::new(), stays };
+        let mut replay = Replay {
+            path,
+            rng,
+            connections,
+            last: None,
+            nodes: Vec::new(),
+            stays,
+            has_queued_count: false,
+        };
         for steps in &blocks {
             self.prepare(steps, may_move);
             replay.stays |= steps.iter().any(|step| step.has(&Treatment::Stays));
@@ -270,6 +278,8 @@ struct Replay<'a> {
     nodes: Vec<(&'a str, usize)>,
     /// Whether the rest of the file runs on one node.
     stays: bool,
+    /// Whether the present transaction has a count.
+    has_queued_count: bool,
 }
 
 impl<'a> Replay<'a> {
@@ -282,8 +292,13 @@ impl<'a> Replay<'a> {
         };
         let actual = self.connections.answer(&cluster.nodes[node], step, words, rules);
         let is_alone = self.stays && cluster.topology.has_one_address();
-        let may_count = name(words) == "EXEC"
-            || !planned.is_in_multi && COUNTS.iter().any(|it| name(words).contains(it));
+        let is_count = COUNTS.iter().any(|it| name(words).contains(it));
+        self.has_queued_count = planned.is_in_multi && (self.has_queued_count || is_count);
+        let may_count = if planned.is_in_multi {
+            name(words) == "EXEC" && self.has_queued_count
+        } else {
+            is_count
+        };
         let is_answered = step.expected != "(no reply)" && !actual.starts_with("(error)");
         if cluster.topology == Topology::Default && may_count && is_answered && !is_alone {
             self.last = Some((&step.connection, node));
