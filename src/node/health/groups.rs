@@ -192,8 +192,10 @@ mod tests {
     use headcount_base::UnixMs;
     use headcount_replication::{PeerStatus, Service, Standoff};
 
+    /// Returns the problems of outages, copies and moves. The groups of these tests are pairs.
     fn found(facts: &Facts) -> Vec<Problem> {
-        OUTAGES.iter().chain(CHECKS).filter_map(|check| check(facts, &Rises::default())).collect()
+        let all = OUTAGES.iter().chain(CHECKS).filter_map(|check| check(facts, &Rises::default()));
+        all.filter(|problem| problem.kind != "group-of-two").collect()
     }
 
     /// Returns the facts of a node of `main`, from which `b` has taken 100 slots.
