@@ -88,7 +88,8 @@ fn draw_ids(cluster: &Cluster, last_id: &mut u64) {
 #[test]
 fn a_rolling_upgrade_under_writes_keeps_all_sums_exact() {
     let folders = [(); 3].map(|()| TempDir::new().expect("a folder"));
-    let mut cluster = Cluster::planned(&["--appendonly", "yes", "--linearizable-prefix", "exact:"]);
+    let mut cluster =
+        Cluster::by_default(&["--appendonly", "yes", "--linearizable-prefix", "exact:"]);
     let voters = [0, 1, 2].map(|node| cluster.network.address(node).to_string()).join(" ");
     let start = |cluster: &mut Cluster, node: usize, is_old| {
         let folder = folders[node].path().display().to_string();
@@ -109,6 +110,9 @@ fn a_rolling_upgrade_under_writes_keeps_all_sums_exact() {
     }
     cluster.converge();
     await_sum(&cluster, sum);
+    // With the last node of the release gone, decisions run on the primary.
+    let lock = |node| ask::<bool>(&mut cluster.connect(node), "SETNX lock me");
+    assert_eq!([0, 1, 2].map(lock), [true, false, false]);
     for folder in &folders {
         let log = std::fs::read_to_string(folder.path().join("log")).expect("a log");
         assert!(!log.contains("invalid data"), "{log}");
