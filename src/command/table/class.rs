@@ -14,7 +14,7 @@ type ByOptions = fn(Args<'_>, u64) -> Option<Class>;
 /// How the class of a request follows from its command.
 #[derive(Clone, Copy)]
 pub(crate) struct ClassRule {
-    /// `None` stands for a read if the command only reads, and otherwise for a decision.
+    /// If this is `None`, a command that only reads is a read, and any other is a decision.
     usual: Option<Class>,
     /// Whether a request of the usual class may run again if its reply was lost (D6).
     is_repeatable: bool,
