@@ -61,6 +61,13 @@ impl User {
         self.enabled
     }
 
+    /// Whether somebody who could log in as the `old` user cannot log in as this one.
+    pub fn has_lost_logins_of(&self, old: &User) -> bool {
+        let has_passwords =
+            !old.nopass && old.passwords.iter().all(|it| self.passwords.contains(it));
+        old.enabled && !(self.enabled && (self.nopass || has_passwords))
+    }
+
     pub fn needs_no_password(&self) -> bool {
         self.nopass
     }

@@ -52,7 +52,7 @@ pub use request::key_positions::find_keys;
 pub use request::refusal::write_refusal;
 pub use request::resolved::ResolvedRequest;
 pub use request::script_request::{ScriptDone, ScriptRequest};
-pub use request::users;
+pub use request::{shared_users, users};
 pub use sentinel::announce_primary;
 pub use server::SHUTDOWN_REFUSED;
 pub use session::{Counts, Drains, ReplyMode, Session};

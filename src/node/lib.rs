@@ -25,7 +25,7 @@ mod single_server;
 pub mod stats;
 mod tracking;
 
-pub use clients::access::{Access, Account};
+pub use clients::access::{Access, Account, FileDigests, Followed};
 pub use clients::flag as client_flag;
 pub use clients::internal::{InternalClient, InternalConnector, Origin};
 pub(crate) use clients::log_limit::LogLimits;

@@ -43,6 +43,8 @@ pub struct PrimarySettings {
     pub(crate) priority: u32,
     /// The lag up to which a follower counts for `min-replicas-to-write`.
     pub(crate) lag_max_ms: u64,
+    /// How long ONCE keeps a token at most.
+    pub(crate) retention_ms: u64,
 }
 
 impl PrimarySettings {
@@ -54,6 +56,7 @@ impl PrimarySettings {
             priority: config.one_address.rules.priority,
             // Redis compares whole seconds.
             lag_max_ms: u64::from(config.one_address.rules.min_replicas_max_lag_s) * 1_000 + 999,
+            retention_ms: u64::from(config.once.retention_s) * 1_000,
         }
     }
 }

@@ -72,6 +72,7 @@ impl Acceptor {
 
     /// Serves a client that this process has connected itself, or a node that forwards commands.
     async fn accept_internal(&self, InternalClient { socket, origin }: InternalClient) {
+        headcount_command::shared_users::follow(&self.node);
         let client = |registration| ConnectionKind::Client { registration, tls: None };
         let caller = match origin {
             Origin::Process(addr) => self.register(addr, String::new(), false).map(client),
@@ -107,6 +108,7 @@ impl Acceptor {
     }
 
     async fn welcome(&mut self, arrival: Arrival) {
+        headcount_command::shared_users::follow(&self.node);
         let config = self.config.get(&self.node.config).clone();
         let Arrival { mut stream, peer, addr, laddr, uses_tls } = arrival;
         // The client expects a handshake and would not understand the reason of a refusal.

@@ -16,6 +16,7 @@ mod pops;
 mod sending;
 mod single_server;
 mod synced;
+mod users;
 mod waiting;
 
 use super::events::ConnectionEvents;
@@ -25,7 +26,7 @@ use super::requests::Requests;
 use super::transport::Transport;
 use super::workers::WorkerState;
 use exchange::Handle;
-use headcount_command::{After, Batch, Counts, Session};
+use headcount_command::{After, Batch, Counts, Session, shared_users};
 use headcount_config::Config;
 use headcount_node::clock::unix_ms;
 use headcount_node::{ClientHandle, Receipts};
@@ -180,6 +181,9 @@ impl Connection<'_> {
                 }
                 if self.session.forwarding.has_changed_libraries {
                     Box::pin(self.spread_libraries()).await?;
+                }
+                if self.session.forwarding.user_edits.is_some() {
+                    Box::pin(self.share_users()).await?;
                 }
                 if matches!(self.session.after, After::SleepMs(_)) {
                     self.sleep().await?;
@@ -343,6 +347,7 @@ impl Connection<'_> {
         replies: &mut ReplyBuffers,
     ) -> Stop {
         let shared = self.shared;
+        shared_users::follow(&shared.node);
         let mut config = shared.config.borrow_mut();
         let may_be_more = self.parse(input, requests, config.get(&shared.node.config));
         let input = &*input;

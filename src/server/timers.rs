@@ -61,7 +61,7 @@ pub(crate) fn start(node: &Arc<Node>) -> JoinSet<()> {
     timers.spawn_local(free_garbage(node.clone(), beat));
     timers.spawn_local(serve_waiting(node.clone()));
     timers.spawn_local(sample(node.clone(), beat));
-    timers.spawn_local(announce_primary(node.clone(), beat));
+    timers.spawn_local(follow_cluster(node.clone(), beat));
     timers.spawn_local(crate::recording::record(node.clone(), beat.every(RECORDING)));
     timers.spawn_local(close_idle(node.clone(), beat));
     timers.spawn_local(watch_certificates(node.clone()));
@@ -203,12 +203,14 @@ async fn sample(node: Arc<Node>, beat: Beat) {
     }
 }
 
-/// Tells Sentinel clients when the primary has changed.
-async fn announce_primary(node: Arc<Node>, beat: Beat) {
+/// Tells Sentinel clients when the primary has changed, and closes the idle clients of users that
+/// another node has deleted.
+async fn follow_cluster(node: Arc<Node>, beat: Beat) {
     let (mut ticks, mut noticed) = (beat.every(PRIMARY_CHECK), [None; 2]);
     loop {
         ticks.tick().await;
         headcount_command::announce_primary(&node, &mut noticed);
+        headcount_command::shared_users::follow(&node);
     }
 }
 

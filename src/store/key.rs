@@ -28,6 +28,9 @@ pub(super) const REPEATS: &[u8] = b"\0tokens of users\0\0tokens of users\0repeat
 /// The prefix of the sets in [`TOKENS`] that are no tokens and are left out of backups. It is
 /// reserved in the same way. Stored data of 0.5.0 may have further such sets, which expire unread.
 pub(super) const INTERNAL: &[u8] = b"\0tokens of users\0\0tokens of users\0archive";
+/// The sets with that prefix that have the changes of users, and the gaps in the decisions of ONCE.
+pub(super) const USER_CHANGES: &[u8] = b"\0tokens of users\0\0tokens of users\0archive of users";
+pub(super) const UNFETCHED: &[u8] = b"\0tokens of users\0\0tokens of users\0archive of tenures";
 /// The set in [`TOKENS`] that says up to when histories were trimmed, which is reserved too.
 pub(super) const TRIM_HORIZONS: &[u8] = b"\0tokens of users\0\0tokens of users\0trim marks";
 /// The keys in [`TOKENS`] that have the records of blocking pops, which are reserved too.

@@ -16,12 +16,12 @@ mod watchers;
 pub use access::{
     Aggregation, AnySet, Claimant, ComparisonCursor, Confirmation, Copies, Counted,
     DIRECT_MAX_KEYS, Databases, Difference, Digest, Digester, DirectAccess, DirectKey, EntryIds,
-    Evictor, ExternalChange, ExternalWriter, ExternalWrites, FeedVerdict, Flusher, HashEdit,
-    HashView, Histories, KeyHistory, KeyUsage, LimitReport, ListEdit, Listing, MemberDeadlines,
-    MemberEvent, MemberExpiry, Missing, Period, PopRecords, RecordedKeys, Resolution, Retries,
-    Room, SCAN_CURSOR_BITS, ScopeClaims, ScopeHistory, ScopeTokens, Series, SetEdit, SetView,
-    SortedEdit, SortedView, StreamEdit, StreamView, StringWriters, SurveyFinding, Value,
-    once_tokens, score_fraction,
+    Evictor, ExternalChange, ExternalWriter, ExternalWrites, FeedVerdict, Flusher, FoundRecord,
+    HashEdit, HashView, Histories, KeyHistory, KeyUsage, LimitReport, ListEdit, Listing,
+    MemberDeadlines, MemberEvent, MemberExpiry, Missing, Period, PopRecords, RecordedKeys,
+    Resolution, Retries, Room, SCAN_CURSOR_BITS, ScopeClaims, ScopeHistory, ScopeTokens, Series,
+    SetEdit, SetView, SortedEdit, SortedView, StreamEdit, StreamView, StringWriters, SurveyFinding,
+    Value, once_tokens, score_fraction,
 };
 pub use changes::{
     BackupReader, BackupState, CollectionId, CollectionStep, ConfirmedBySide, ConfirmedGarbage,

@@ -3,6 +3,8 @@
 
 mod faults;
 mod finding_nodes;
+mod retries;
+mod users;
 
 use std::collections::BTreeSet;
 

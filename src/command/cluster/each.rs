@@ -6,7 +6,7 @@ use crate::request::{permission, redaction};
 use crate::table::{Command, Flags};
 use crate::{After, Call, CommandError, ResolvedRequest};
 
-/// The commands that change one node and do no harm if they are repeated.
+/// The commands that do no harm if they are repeated.
 const ALLOWED: [&str; 7] = [
     "acl|deluser",
     "acl|load",
@@ -53,6 +53,13 @@ fn each(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         call.now_ms(),
     )
     .map_err(CommandError::text)?;
+    // These commands change all nodes by themselves, except those of release 0.5.0.
+    if ["acl|deluser", "acl|setuser"].contains(&&*entry.full_name)
+        && !cluster.primary.has_old_member()
+    {
+        call.args = args;
+        return (entry.command.run)(call);
+    }
     cluster.list_all_members();
     let (request, silent) = (Box::new(args.to_words()), call.session.is_silent());
     call.session.after = After::AwaitEach { request, silent };

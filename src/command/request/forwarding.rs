@@ -10,6 +10,7 @@ use crate::registry::{self, CommandEntry};
 use crate::request::merge::Merge;
 use crate::request::placement::Placement;
 use crate::request::queue::Queue;
+use crate::request::shared_users::UserEdits;
 use crate::table::Flags;
 use crate::table::class::Class;
 use headcount_base::NodeId;
@@ -44,6 +45,8 @@ pub struct Forwarding {
     /// Whether a function library was changed by a forwarded transaction, or under
     /// `single-server-view`. The client may use it on any node as soon as it has the reply.
     pub has_changed_libraries: bool,
+    /// What the present batch has done to users, which all nodes have to learn before its replies.
+    pub user_edits: Option<Box<UserEdits>>,
     /// Whether the origin has to have the writes of the requests before it gets their replies.
     pub is_mixed: bool,
     /// Whether CLIENT CACHING covers the requests of the round.

@@ -14,5 +14,6 @@ mod reservations;
 pub(crate) mod resolved;
 pub(crate) mod script_request;
 pub mod secrets;
+pub mod shared_users;
 pub mod synced;
 pub mod users;

@@ -9,10 +9,13 @@ use headcount_acl::{
 use headcount_config::{
     Config, PubsubDefault, Secret, TlsAuthClients, TlsCluster, UserLine, plain_text,
 };
-use headcount_node::Node;
+use headcount_node::{Account, ClientHandle, FileDigests, Node, Space};
 use headcount_system as system;
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
+use std::sync::Arc;
+use xxhash_rust::xxh3::xxh3_64;
 
 const TWO_PLACES: &str = "Configuring Redis with users defined in redis.conf and at the same setting an \
     ACL file path is invalid. This setup is very likely to lead to configuration errors and security \
@@ -64,7 +67,7 @@ pub(crate) fn rules(node: &Node) -> RuleContext<'static> {
 }
 
 /// Returns the context for parsing rules in files, which another server may have saved.
-fn saved_rules(node: &Node) -> RuleContext<'static> {
+pub(crate) fn saved_rules(node: &Node) -> RuleContext<'static> {
     RuleContext { unknown: UnknownNames::KeptIfForeign, ..rules(node) }
 }
 
@@ -79,14 +82,58 @@ fn warn_of_unknown_rules(name: &[u8], user: &User) {
     }
 }
 
+/// The digest of each user's line in a file. It depends only on the line's words, so that it is the
+/// same in every release.
+pub(crate) type LineDigests = BTreeMap<Vec<u8>, u64>;
+
+pub(crate) fn digests_of_file(text: &[u8]) -> LineDigests {
+    let digest = |line: &[u8]| {
+        let words = Vec::from_iter(line.split(u8::is_ascii_whitespace).filter(|it| !it.is_empty()));
+        let [b"user", name, rules @ ..] = &words[..] else { return None };
+        Some((name.to_vec(), xxh3_64(&rules.join(&b' '))))
+    };
+    text.split(|byte| *byte == b'\n').filter_map(digest).collect()
+}
+
+pub(crate) fn digests_of_config(config: &Config) -> FileDigests {
+    let digest = |line: &UserLine| (line.name.clone(), xxh3_64(&line.rules.join(&b' ')));
+    let password = xxh3_64(config.requirepass.as_deref().unwrap_or_default());
+    FileDigests { lines: config.users.lines.iter().map(digest).collect(), password }
+}
+
+/// Returns the clients of a user that are subscribed to a channel which the user may no longer
+/// access. `old` is the user before its change.
+pub(crate) fn lost_subscribers(
+    node: &Node,
+    account: &Arc<Account>,
+    old: &User,
+) -> Vec<Arc<ClientHandle>> {
+    let user = account.user();
+    if !user.has_lost_channels_of(old) {
+        return Vec::new();
+    }
+    let has_forbidden_subscription = |client: &ClientHandle| {
+        client.known_subscriptions().is_some_and(|subscriptions| {
+            Space::ALL.iter().any(|space| {
+                let is_pattern = matches!(space, Space::Patterns);
+                let names = subscriptions.names(*space);
+                names.iter().any(|name| !user.allows_channel(name, is_pattern))
+            })
+        })
+    };
+    let clients = node.clients.all().into_iter();
+    clients.filter(|client| client.is_of(account) && has_forbidden_subscription(client)).collect()
+}
+
 /// Reads the users of an ACL file, and adds the default user if it is missing. Fails with all
 /// errors of the file, worded as in Redis.
-pub(crate) fn read_file(node: &Node, path: &Path) -> Result<Users, String> {
+pub(crate) fn read_file(node: &Node, path: &Path) -> Result<(Users, LineDigests), String> {
     let shown = path.display().to_string();
     let text = fs::read(path).map_err(|error| {
         format!("Error loading ACLs, opening file '{shown}': {}", system::error_text(&error))
     })?;
-    let mut users = parse_file(&plain_text(text), &shown, saved_rules(node))?;
+    let text = plain_text(text);
+    let mut users = parse_file(&text, &shown, saved_rules(node))?;
     let config = node.config();
     if users.is_empty() && config.requirepass.is_none() {
         return Err(format!(
@@ -99,7 +146,7 @@ pub(crate) fn read_file(node: &Node, path: &Path) -> Result<Users, String> {
     check_peers(&config, &default)?;
     users.insert(DEFAULT_USER.to_vec(), default);
     users.iter().for_each(|(name, user)| warn_of_unknown_rules(name, user));
-    Ok(users)
+    Ok((users, digests_of_file(&text)))
 }
 
 /// Loads the users of the configuration, or of the ACL file that it names.
@@ -108,12 +155,15 @@ pub(crate) fn read_file(node: &Node, path: &Path) -> Result<Users, String> {
 /// A user is invalid, or peers would get around the users, so the server must not start.
 pub fn load_at_start(node: &Node) -> Result<(), String> {
     let config = node.config();
+    node.access.followed.lock().files = digests_of_config(&config);
     if let Some(path) = &config.users.file {
         if !config.users.lines.is_empty() {
             return Err(TWO_PLACES.to_owned());
         }
         let because = |error| format!("Aborting Redis startup because of ACL errors: {error}");
-        node.access.replace_all(read_file(node, path).map_err(because)?);
+        let (users, digests) = read_file(node, path).map_err(because)?;
+        node.access.replace_all(users);
+        node.access.followed.lock().files.lines = digests;
         return Ok(());
     }
     for line in &config.users.lines {

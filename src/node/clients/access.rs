@@ -1,6 +1,6 @@
 //! The users of this node (ACL), and the log of requests that were denied.
 
-use headcount_acl::{AclLog, DEFAULT_USER, Denial, LogEntry, Reason, User, Users};
+use headcount_acl::{AclLog, DEFAULT_USER, Denial, LogEntry, Reason, User, UserChange, Users};
 use parking_lot::{Mutex, RwLock};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -57,8 +57,29 @@ impl Account {
     }
 }
 
+/// Digests of what a node's files say about its users.
+#[derive(Clone, Debug, Default)]
+pub struct FileDigests {
+    /// The digest of each user's line.
+    pub lines: BTreeMap<Vec<u8>, u64>,
+    /// The digest of `requirepass`.
+    pub password: u64,
+}
+
+/// How far a node follows the changes of users that hold in its cluster.
+#[derive(Default)]
+pub struct Followed {
+    pub files: FileDigests,
+    /// The changes that are in force, by the names of their users.
+    pub applied: BTreeMap<Vec<u8>, UserChange>,
+}
+
 /// All users, and the log of requests that were denied.
 pub struct Access {
+    /// Taken before any key, and before the accounts.
+    pub followed: Mutex<Followed>,
+    /// The version of the store's changes of users that is applied.
+    pub followed_version: AtomicU64,
     accounts: RwLock<BTreeMap<Vec<u8>, Arc<Account>>>,
     /// The user that every new connection has. Rules of this account change, but the account is
     /// never replaced.
@@ -76,6 +97,8 @@ impl Access {
     pub fn new(password: Option<&[u8]>) -> Access {
         let default = Arc::new(Account::new(DEFAULT_USER, User::default_user(password)));
         let access = Access {
+            followed: Mutex::default(),
+            followed_version: AtomicU64::new(0),
             accounts: RwLock::new(BTreeMap::from([(DEFAULT_USER.to_vec(), default.clone())])),
             default,
             open: AtomicBool::new(true),

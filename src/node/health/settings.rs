@@ -131,8 +131,8 @@ fn users(facts: &Facts, _: &Rises) -> Option<Problem> {
             own.name,
             differing.join("; ")
         ))
-        .advice("Compare ACL LIST. Set these users on all nodes, and in their configuration.")
-        .command("CLUSTER EACH ACL SETUSER <user> reset <rules>")
+        .advice("Compare ACL LIST. Set these users again, and make the nodes' files agree.")
+        .command("ACL SETUSER <user> reset <rules>")
         .docs(DOCS)
         .after(AGREEMENT_MS);
     (!differing.is_empty()).then_some(problem)

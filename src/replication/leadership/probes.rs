@@ -26,6 +26,8 @@ use headcount_store::{Keyspace, ServedTenure};
 const CEILING_MARGIN_MS: u64 = 100;
 /// Another node's ceiling advances this node's stamps by at most this much.
 const CEILING_AHEAD_MS_MAX: u64 = 10_000;
+/// The gaps of O7 are kept at least this long, because `once-retention` may have been lowered.
+const GAPS_KEPT_MIN_MS: u64 = 86_400_000;
 
 impl Leadership {
     /// Establishes this node's tenure if the node has the votes and the data of a majority (Q2).
@@ -58,8 +60,19 @@ impl Leadership {
             keyspace.observe(stamp_above(of_voters_ms.max(own_ms), keyspace, now));
         }
         self.begin_serving(keyspace, now);
+        self.note_unfetched_decisions(keyspace, facts, now);
         effects.push(Effect::ForeignWritesShown);
         (true, effects)
+    }
+
+    /// Records that no majority has confirmed the decisions of earlier primaries that this new one
+    /// lacks, so that no retry with ONCE gets their replies (O7).
+    fn note_unfetched_decisions(&self, keyspace: &Keyspace, facts: Facts, now: Now) {
+        let Some(tenure) = &self.quorum.tenure else { return };
+        let others = Vec::from_iter(facts.group().map(|(node, _)| node));
+        let kept_ms = self.settings.retention_ms.max(GAPS_KEPT_MIN_MS);
+        let gaps = keyspace.unfetched_decisions();
+        gaps.begin_tenure(&others, tenure.first_stamp, kept_ms, now.wall_ms.get());
     }
 
     /// Prepares a tenure that has just been established. Its first replies wait for all nodes that

@@ -207,7 +207,7 @@ impl Connection<'_> {
 
     /// Waits until the online nodes that `is_meant` selects have a drain of this node, but no
     /// longer than [`TARGET_TIMEOUT`].
-    async fn await_drain(
+    pub(super) async fn await_drain(
         &mut self,
         drain: u64,
         is_meant: impl Fn(NodeId) -> bool,

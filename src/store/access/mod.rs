@@ -51,6 +51,8 @@ mod string;
 mod token_pages;
 #[cfg(feature = "trial")]
 mod trial;
+mod unfetched;
+mod user_changes;
 mod value_elements;
 mod value_snapshot;
 
@@ -81,5 +83,5 @@ pub use retries::Retries;
 pub use set::{SetEdit, SetView};
 pub use sorted_set::{AnySet, SortedEdit, SortedView};
 pub use stream::{EntryIds, StreamEdit, StreamView};
-pub use token_pages::ScopeTokens;
+pub use token_pages::{FoundRecord, ScopeTokens};
 pub use value_snapshot::{Copies, Value};

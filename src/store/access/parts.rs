@@ -14,6 +14,8 @@ use super::pop_records::PopRecords;
 use super::restore_receipts::RestoreReceipts;
 use super::retries::Retries;
 use super::token_pages::ScopeTokens;
+use super::unfetched::UnfetchedDecisions;
+use super::user_changes::UserChanges;
 use super::value_snapshot::Copies;
 use crate::scope::Keys;
 use crate::table::Keyspace;
@@ -41,6 +43,18 @@ impl Keyspace {
     #[inline(always)]
     pub fn restore_receipts(&self) -> RestoreReceipts<'_> {
         RestoreReceipts { keyspace: self }
+    }
+
+    /// The decisions with ONCE that new primaries have lacked.
+    #[inline(always)]
+    pub fn unfetched_decisions(&self) -> UnfetchedDecisions<'_> {
+        UnfetchedDecisions { keyspace: self }
+    }
+
+    /// The changes of users that hold on all nodes.
+    #[inline(always)]
+    pub fn user_changes(&self) -> UserChanges<'_> {
+        UserChanges { keyspace: self }
     }
 
     /// Eviction at `maxmemory`.

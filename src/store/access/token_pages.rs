@@ -16,6 +16,13 @@ use headcount_crdt::Deadline;
 const SLACK_PART: u64 = 64;
 const SLACK_MIN_MS: u64 = 1_000;
 
+/// A record of a token.
+pub struct FoundRecord {
+    pub record: TokenRecord,
+    /// Whether the record is that of a decision which the next primary has lacked (O7).
+    pub is_unconfirmed: bool,
+}
+
 /// Finds and stores the tokens of ONCE, and notes what their commands have counted or taken.
 pub struct ScopeTokens<'a, 'k> {
     pub(super) keys: &'a mut Keys<'k>,
@@ -24,11 +31,16 @@ pub struct ScopeTokens<'a, 'k> {
 impl ScopeTokens<'_, '_> {
     /// The records that pages have of a token which has not expired, the latest first. The scope
     /// holds [`once_tokens::to_lock`] exclusively.
-    pub fn find(&self, token: &[u8]) -> Vec<TokenRecord> {
+    pub fn find(&self, token: &[u8]) -> Vec<FoundRecord> {
         let mut found = self.paged_tokens(digest_of(token));
         found.retain(|(_, token)| token.expires_at_ms > self.keys.now_ms);
         found.sort_by_key(|(tag, _)| std::cmp::Reverse(*tag));
-        found.into_iter().map(|(_, token)| token.record).collect()
+        let unfetched = self.keys.keyspace.unfetched_decisions();
+        let record = |(tag, PagedToken { record, .. }): (Tag, PagedToken)| {
+            let is_missed = |stamp| unfetched.has(tag.replica.node_id(), stamp);
+            FoundRecord { is_unconfirmed: record.decided_at.is_some_and(is_missed), record }
+        };
+        found.into_iter().map(record).collect()
     }
 
     /// All records of a token in pages, each with the tag of its execution.

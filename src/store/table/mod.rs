@@ -32,6 +32,7 @@ mod quorum_keys;
 mod recording;
 mod recording_memory;
 mod removals;
+mod set_copy;
 mod shard;
 mod shard_count;
 mod shard_lock;

@@ -230,11 +230,19 @@ fn a_conflict_under_a_primary_prefix_points_to_a_partition() {
 
 #[test]
 fn nodes_that_disagree_are_a_problem_until_they_agree() {
-    let cluster = Cluster::with(2, &["--cluster-secret", "a-long-secret-of-the-cluster"]);
+    let mut cluster = Cluster::planned(&["--cluster-secret", "a-long-secret-of-the-cluster"]);
+    let first = cluster.network.address(0).to_string();
+    let users = [
+        "--user ann on >a >b --user bob ~a ~b +get --user eve off",
+        "--user ann on >b >c --user bob ~b",
+    ];
+    for (node, users) in users.into_iter().enumerate() {
+        let flags = ["--cluster-peer", &first].into_iter().chain(users.split(' '));
+        cluster.run_with(node, &Vec::from_iter(flags));
+    }
+    cluster.wait_for_links();
     let set = "CONFIG SET primary-prefix q: single-server-view yes";
-    let users = ["ACL SETUSER ann on >a >b", "ACL SETUSER bob ~a ~b +get", "ACL SETUSER eve"];
-    tell(&mut cluster.connect(0), &[&users[..], &[set]].concat());
-    tell(&mut cluster.connect(1), &["ACL SETUSER ann on >b >c", "ACL SETUSER bob ~b"]);
+    tell(&mut cluster.connect(0), &[set]);
     for node in 0..2 {
         let found = await_problem(&cluster, node, "settings-differ", "(00000002); yes on ");
         let advised = "CLUSTER EACH CONFIG SET primary-prefix \"q:\" single-server-view yes";

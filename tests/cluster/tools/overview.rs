@@ -85,7 +85,7 @@ fn any_node_shows_all_nodes_and_counts_each_key_once() {
     let (cluster, http_port) = start();
     give(&cluster, (8_192, 16_383), 2);
     // The subcommand cannot use the client port of this node.
-    tell(&mut cluster.connect(1), &["CONFIG SET requirepass secret"]);
+    tell(&mut cluster.connect(1), &["CONFIG SET bind 127.0.0.9"]);
     let in_b = || groups::keys(&cluster, 2) as u64;
     for asked in [0, 3] {
         let overview = await_overview(&cluster, asked, "all is well and known", |it| {

@@ -5,7 +5,7 @@ use std::process::Command;
 use crate::clients::tell;
 use crate::groups;
 use crate::nodes::Cluster;
-use crate::support::program;
+use crate::support::{eventually, program};
 
 const PLAN: &str = "main  16,384 slots -> 8,192\nb          0 slots -> 8,192\n";
 
@@ -48,8 +48,13 @@ fn cross_slot_commands_of_all_nodes_are_named() {
 
 #[test]
 fn nodes_that_cannot_be_asked_are_named() {
-    let mut cluster = groups::start_with(&["main", "main", "b"], &["--cluster-secret", "a"]);
-    tell(&mut cluster.connect(2), &["CONFIG SET requirepass secret"]);
+    let mut cluster = groups::start_with(&["main", "main"], &["--cluster-secret", "a"]);
+    let first = cluster.network.address(0).to_string();
+    cluster.run_with(
+        2,
+        &["--cluster-peer", &first, "--cluster-group", "b", "--requirepass", "secret"],
+    );
+    eventually("the node has joined", || cluster.peer(0, 2).contains(",link=up,"));
     cluster.kill(1);
     let (output, warning) = rebalance(&cluster, &["--dry-run"]);
     assert_eq!(output, PLAN);

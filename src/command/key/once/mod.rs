@@ -17,6 +17,7 @@ use crate::table::class::{Class, ClassRule};
 use crate::table::{Command, Flags, KeyPositions, KeySpec, Reach, Route};
 use crate::{Args, Call, CommandError, ResolvedRequest, request::permission};
 use counted::Counting;
+use headcount_config::KeyLevel;
 use headcount_node::TokenLimit;
 use headcount_resp::{KnownError, ReplyWriter};
 use headcount_store::TokenRecord;
@@ -88,10 +89,18 @@ fn once(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let expires_at_ms = now_ms.saturating_add(u64::from(retention_s) * 1000);
     call.reply.written(&reply);
     let large_bytes = if reply.len() > PAGED_REPLY_BYTES_MAX { reply.len() as u64 } else { 0 };
+    let decided_at = is_decided(call, entry, request).then(|| call.node.keyspace.stamp(now_ms));
+    let paged = |reply| {
+        let mut record = TokenRecord::new(user, hash, protocol, reply);
+        record.decided_at = decided_at;
+        record
+    };
     if large_bytes == 0 {
-        let record = TokenRecord::new(user, hash, protocol, reply);
-        call.keys.tokens().add(&args[1], record, counted, expires_at_ms);
+        call.keys.tokens().add(&args[1], paged(reply), counted, expires_at_ms);
     } else {
+        if decided_at.is_some() {
+            call.keys.tokens().add(&token.of_users, paged(Vec::new()), None, expires_at_ms);
+        }
         let record = Record { protocol, request: hash, reply: &reply };
         token.store(call.keys, &record.to_bytes(), expires_at_ms)?;
         if let Some(counted) = counted {
@@ -100,6 +109,20 @@ fn once(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     }
     call.node.tokens.note(&account.name, large_bytes, now_ms, expires_at_ms);
     Ok(())
+}
+
+/// Whether a request has run as a decision whose reply waits for a majority (O7). Release 0.5.0
+/// cannot read the records of such requests, so there are none while it is a member.
+fn is_decided(call: &Call<'_, '_>, entry: &'static CommandEntry, request: Args<'_>) -> bool {
+    let Some(cluster) = &call.node.cluster else { return false };
+    let is_decision = entry.command.class_of(request, call.now_ms()) == Class::Decision;
+    let needs_majority = |key: &[u8]| {
+        call.node.keyspace.quorum_keys.tenure_of(key).is_some_and(|it| it.has_quorum)
+            && (is_decision || call.node.level_of(key) == KeyLevel::Primary)
+    };
+    call.session.drains.as_primary.get().is_some()
+        && !cluster.primary.has_old_member()
+        && ResolvedRequest::new(entry, request).keys().any(needs_majority)
 }
 
 /// Checks whether the user may run the command without ONCE.

@@ -5,11 +5,16 @@ use super::record::Record;
 use crate::CommandError;
 use headcount_node::Account;
 use headcount_store::{
-    Deadline, KeyRef, Keys, MemberDeadline, Missing, RECORD_HEAD_BYTES, TOKENS, TokenRecord,
-    once_tokens,
+    Deadline, FoundRecord, KeyRef, Keys, MemberDeadline, Missing, RECORD_HEAD_BYTES, TOKENS,
+    TokenRecord, once_tokens,
 };
 
 const RESERVED: CommandError = CommandError::fixed("ERR the token begins with a reserved prefix");
+const UNCONFIRMED: CommandError = CommandError::fixed(
+    "UNCONFIRMED the command has run on a former primary, and its effect is kept. Its reply is \
+     withheld, because another client may have got the same lock, id or job. For a new one, use a \
+     new token",
+);
 
 /// A token, and the user who has sent it. [`once_tokens`] says where the records are.
 pub(crate) struct UserToken<'a> {
@@ -17,7 +22,7 @@ pub(crate) struct UserToken<'a> {
     /// The name of a user who may not write all keys. All others count as one user.
     pub(crate) user: Option<&'a [u8]>,
     /// The name of the hash with the records of single users.
-    of_users: Vec<u8>,
+    pub(crate) of_users: Vec<u8>,
 }
 
 impl<'a> UserToken<'a> {
@@ -40,10 +45,18 @@ impl<'a> UserToken<'a> {
         hash: u64,
     ) -> Result<Option<TokenRecord>, CommandError> {
         let (paged, user) = (keys.tokens().find(self.token), self.user.unwrap_or_default());
-        if let Some(known) = paged.iter().find(|record| record.is_of_request(hash)) {
-            return Ok(Some(known.clone()));
+        // A large reply has a record without it, if its command was a decision.
+        let of_large = keys.tokens().find(&self.of_users);
+        let is_same = |it: &&FoundRecord| it.record.is_of_request(hash);
+        if let Some(known) = paged.iter().filter(is_same).find(|it| !it.is_unconfirmed) {
+            return Ok(Some(known.record.clone()));
         }
-        if paged.iter().any(|record| record.is_of_user(user)) {
+        let latest_large = of_large.iter().filter(is_same).max_by_key(|it| it.record.decided_at);
+        if latest_large.or(paged.iter().find(is_same)).is_some_and(|it| it.is_unconfirmed) {
+            return Err(UNCONFIRMED);
+        }
+        let is_own = |it: &FoundRecord| it.record.is_of_user(user) && !is_same(&it);
+        if paged.iter().any(is_own) {
             return Err(ANOTHER_COMMAND);
         }
         let Some(known) = self.find_in_keys(keys, hash)? else { return Ok(None) };

@@ -2,11 +2,12 @@
 
 use super::{ADMINISTRATION, BASE};
 use crate::request::redaction::hide;
-use crate::request::users::{check_peers, rules};
+use crate::request::shared_users;
+use crate::request::users::{check_peers, lost_subscribers, rules};
 use crate::table::Command;
 use crate::{After, Call, CommandError};
 use headcount_acl::{DEFAULT_USER, User, is_valid_name};
-use headcount_node::{Account, ClientHandle, Space};
+use headcount_node::{Account, ClientHandle};
 use std::sync::Arc;
 
 pub(crate) const SETUSER: Command = Command {
@@ -40,6 +41,7 @@ fn setuser(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         let text = "ERR Usernames can't contain spaces or null characters";
         return Err(CommandError::fixed(text));
     }
+    shared_users::check(call.node)?;
     let words: Vec<&[u8]> = call.args.from(3).iter().collect();
     let (rules, config) = (rules(call.node), call.node.config());
     let change = |old: Option<&User>| -> Result<User, String> {
@@ -53,34 +55,14 @@ fn setuser(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let changed = call.node.access.change(name, change);
     let (account, old) =
         changed.map_err(|error| CommandError::text(format!("ERR {}", one_line(&error))))?;
-    if let Some(old) = old {
-        close_subscribers(call, &account, &old);
+    for client in
+        old.iter().flat_map(|old| lost_subscribers(call.node, &account, old)).collect::<Vec<_>>()
+    {
+        close(call, &client);
     }
+    shared_users::note(call, |edits| _ = edits.changed.insert(account.name.clone()));
     call.reply.ok();
     Ok(())
-}
-
-/// Closes the connections of the user that are subscribed to a channel which the user may no longer
-/// access. `old` is the user before the change.
-fn close_subscribers(call: &mut Call<'_, '_>, account: &Arc<Account>, old: &User) {
-    let user = account.user();
-    if !user.has_lost_channels_of(old) {
-        return;
-    }
-    let has_forbidden_subscription = |client: &ClientHandle| {
-        client.known_subscriptions().is_some_and(|subscriptions| {
-            Space::ALL.iter().any(|space| {
-                let is_pattern = matches!(space, Space::Patterns);
-                let names = subscriptions.names(*space);
-                names.iter().any(|name| !user.allows_channel(name, is_pattern))
-            })
-        })
-    };
-    for client in call.node.clients.all() {
-        if client.is_of(account) && has_forbidden_subscription(&client) {
-            close(call, &client);
-        }
-    }
 }
 
 /// Replaces line breaks, which a quoted rule may contain but an error reply must not.
@@ -92,9 +74,13 @@ fn deluser(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     if call.args.from(2).iter().any(|name| name == DEFAULT_USER) {
         return Err(CommandError::fixed("ERR The 'default' user cannot be removed"));
     }
+    shared_users::check(call.node)?;
     let names = call.args.from(2);
     let deleted: Vec<_> = names.iter().filter_map(|name| call.node.access.remove(name)).collect();
     close_clients(call, &deleted);
+    shared_users::note(call, |edits| {
+        edits.changed.extend(deleted.iter().map(|it| it.name.clone()))
+    });
     call.reply.integer(i64::try_from(deleted.len()).unwrap_or(i64::MAX));
     Ok(())
 }

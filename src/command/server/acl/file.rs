@@ -3,7 +3,8 @@
 use super::edit::close_clients;
 use super::{ADMINISTRATION, BASE};
 use crate::request::permission::catalog;
-use crate::request::users::{read_file, saved_users};
+use crate::request::shared_users;
+use crate::request::users::{digests_of_file, read_file, saved_users};
 use crate::server::replace_file::{failure, replace_file};
 use crate::table::Command;
 use crate::{Call, CommandError};
@@ -37,8 +38,17 @@ fn acl_file(call: &Call<'_, '_>) -> Result<PathBuf, CommandError> {
 
 fn load(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let path = acl_file(call)?;
-    let users = read_file(call.node, &path)
+    shared_users::check(call.node)?;
+    let (users, digests) = read_file(call.node, &path)
         .map_err(|error| CommandError::text(format!("ERR {}", error.replace(['\r', '\n'], " "))))?;
+    let accounts = call.node.access.all();
+    let differing = accounts.iter().filter(|it| users.get(&it.name) != Some(&it.user()));
+    let new = users.keys().filter(|name| call.node.access.get(name).is_none());
+    let changed = Vec::from_iter(differing.map(|it| &it.name).chain(new).cloned());
+    shared_users::note(call, |edits| {
+        edits.changed.extend(changed);
+        edits.lines = Some(digests);
+    });
     let gone = call.node.access.replace_all(users);
     close_clients(call, &gone);
     call.reply.ok();
@@ -49,11 +59,13 @@ fn save(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let path = acl_file(call)?;
     let users = saved_users(call.node);
     let named = users.iter().map(|(name, user)| (&name[..], user));
-    if let Err(error) = replace_file(&path, &write_file(named, catalog())) {
+    let text = write_file(named, catalog());
+    if let Err(error) = replace_file(&path, &text) {
         let reason = failure(&path, &error);
         tracing::warn!("ACL SAVE to {} failed: {reason}", path.display());
         return Err(CommandError::text(format!("{NOT_SAVED}: {reason}")));
     }
+    shared_users::note(call, |edits| edits.lines = Some(digests_of_file(&text)));
     call.reply.ok();
     Ok(())
 }

@@ -1,6 +1,7 @@
 //! CONFIG REWRITE: writes the current configuration to the file that the server was started with.
 
-use crate::request::users::user_lines;
+use crate::request::shared_users;
+use crate::request::users::{digests_of_config, user_lines};
 use crate::server::replace_file::{failure, replace_file};
 use crate::{Call, CommandError};
 use headcount_config::{Config, RewriteScope};
@@ -20,11 +21,19 @@ fn write(call: &mut Call<'_, '_>, extent: RewriteScope) -> Result<(), CommandErr
     let Some(path) = call.node.config_file.as_deref() else {
         return Err(CommandError::fixed("ERR The server is running without a config file"));
     };
-    if let Err(error) = rewrite_file(path, &with_users(call.node), extent) {
+    let config = with_users(call.node);
+    if let Err(error) = rewrite_file(path, &config, extent) {
         let reason = failure(path, &error);
         tracing::warn!("CONFIG REWRITE of {} failed: {reason}", path.display());
         return Err(CommandError::text(format!("ERR Rewriting config file: {reason}")));
     }
+    let digests = digests_of_config(&config);
+    shared_users::note(call, |edits| {
+        edits.password = Some(digests.password);
+        if config.users.file.is_none() {
+            edits.lines = Some(digests.lines);
+        }
+    });
     tracing::info!("CONFIG REWRITE executed with success.");
     call.reply.ok();
     Ok(())

@@ -2,9 +2,10 @@
 
 use super::is_local;
 use crate::request::redaction::hide;
+use crate::request::shared_users;
 use crate::request::{secrets, users};
 use crate::{Call, CommandError};
-use headcount_acl::User;
+use headcount_acl::{DEFAULT_USER, User};
 use headcount_config::{Config, Secret, SetError, table};
 use headcount_node::Node;
 use headcount_node::clock::unix_ms;
@@ -36,6 +37,10 @@ pub(crate) fn set(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let (node, local) = (call.node, is_local(&call.session.client));
     // As in Redis, this request does not count against the `maxmemory-clients` that it sets.
     call.session.client.activity.end_request();
+    let sets_password = node.cluster.is_some() && names_password(&pairs);
+    if sets_password {
+        shared_users::check(node)?;
+    }
     let change = |old: &Config| {
         let mut new = old.set(&pairs, local)?;
         read_secrets(&mut new, &pairs)?;
@@ -45,6 +50,12 @@ pub(crate) fn set(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     };
     let changed: Result<(), SetError> = node.config.try_change(change);
     changed.map_err(|error| CommandError::text(error.to_string()))?;
+    if sets_password {
+        // Another node may have changed the password, so this sets it even if the directive has not
+        // changed.
+        node.access.set_default_password(node.config().requirepass.as_deref());
+        shared_users::note(call, |edits| _ = edits.changed.insert(DEFAULT_USER.to_vec()));
+    }
     node.configure_single_server();
     // The disk thread must react to changes of `appendonly` and `save`.
     node.disk().into_iter().for_each(|disk| disk.request_write());
@@ -52,6 +63,11 @@ pub(crate) fn set(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     node.cluster.iter().for_each(|cluster| cluster.wake.notify_one());
     call.reply.ok();
     Ok(())
+}
+
+fn names_password(pairs: &[(&[u8], &[u8])]) -> bool {
+    let names = [b"requirepass", Secret::Password.file_directive().as_bytes()];
+    pairs.iter().any(|(said, _)| names.iter().any(|name| said.eq_ignore_ascii_case(name)))
 }
 
 /// Reads the file of a secret again if its directive is set, which can only be to the same path.

@@ -3,8 +3,8 @@
 
 use super::page::{Digest, Page, PageId};
 use super::tag_table::TagTable;
-use headcount_base::Replica;
 use headcount_base::hash::NameHasher;
+use headcount_base::{Replica, Stamp};
 use smallvec::SmallVec;
 use std::cmp::Reverse;
 use std::collections::{BinaryHeap, HashMap};
@@ -42,6 +42,8 @@ pub(crate) struct TokenIndex {
     record_bytes: u64,
     /// The sum of the seconds for which each token that was ever indexed was going to be kept.
     pub(super) token_seconds: u64,
+    /// The stamp of each node's latest decision that was ever indexed.
+    pub(super) last_decisions: HashMap<u32, Stamp, NameHasher>,
 }
 
 impl TokenIndex {
@@ -74,7 +76,11 @@ impl TokenIndex {
         let number = self.number_of(page);
         let skipped = self.pages.get(&number).map_or(0, |it| it.bytes as usize);
         let mut added = 0;
-        for (digest, _) in page.entries(skipped) {
+        for (digest, rest) in page.entries(skipped) {
+            if let Some(stamp) = page.decided_at(rest) {
+                let last = self.last_decisions.entry(page.id.writer.node).or_default();
+                *last = stamp.max(*last);
+            }
             let (table, tag) = locate(digest);
             let (table, is_live) = (&mut self.tables[table], |it| self.pages.contains_key(&it));
             if table.get(tag).any(is_live) {

@@ -24,6 +24,7 @@ const HAS_INTEGER_REPLY: u8 = 4;
 const HAS_COUNT: u8 = 8;
 /// This flag replaces `HAS_COUNT`, so that 0.5.0 does not cancel the count in a cell of its own.
 const HAS_COUNT_OF_SHORT_PERIOD: u8 = 16;
+const IS_DECISION: u8 = 32;
 
 /// Identifies a token. Among a billion tokens, two have the same one with a chance of 10^-11.
 pub(crate) type Digest = [u8; 12];
@@ -66,12 +67,15 @@ pub struct TokenRecord {
     /// The protocol in which the reply is encoded.
     pub protocol: Protocol,
     pub reply: Vec<u8>,
+    /// When a primary with a quorum has run the command as a decision.
+    pub decided_at: Option<Stamp>,
 }
 
 impl TokenRecord {
     /// `user` is empty for all users who may write all keys, and `request` is the request's hash.
     pub fn new(user: &[u8], request: u64, protocol: Protocol, reply: Vec<u8>) -> TokenRecord {
-        TokenRecord { user: user_id(user), request: shortened(request), protocol, reply }
+        let (user, request) = (user_id(user), shortened(request));
+        TokenRecord { user, request, protocol, reply, decided_at: None }
     }
 
     pub fn is_of_user(&self, user: &[u8]) -> bool {
@@ -151,7 +155,7 @@ impl<'a> Page<'a> {
 
     /// Encodes a token that expires no later than the page, to be appended to it.
     pub(crate) fn encode(&self, token: &PagedToken) -> Vec<u8> {
-        let TokenRecord { user, request, protocol, reply } = &token.record;
+        let TokenRecord { user, request, protocol, reply, decided_at } = &token.record;
         let integer = integer_of(reply);
         let has_short_period = token.counted.as_ref().map(|it| it.has_short_period);
         let flags = [
@@ -160,9 +164,13 @@ impl<'a> Page<'a> {
             (integer.is_some(), HAS_INTEGER_REPLY),
             (has_short_period == Some(false), HAS_COUNT),
             (has_short_period == Some(true), HAS_COUNT_OF_SHORT_PERIOD),
+            (decided_at.is_some(), IS_DECISION),
         ];
         let mut rest = Vec::with_capacity(64);
         rest.push(flags.iter().filter(|(is_set, _)| *is_set).map(|(_, flag)| flag).sum());
+        if let Some(stamp) = decided_at {
+            put_signed(&mut rest, stamp.0.wrapping_sub(self.id.begun.0) as i64);
+        }
         rest.extend(request);
         put_signed(&mut rest, token.ran_ms.wrapping_sub(self.id.begun.ms()) as i64);
         put_varint(&mut rest, self.expires_at_ms.saturating_sub(token.expires_at_ms));
@@ -194,9 +202,21 @@ impl<'a> Page<'a> {
         out.extend(buckets);
     }
 
+    /// The stamp of an undecoded record, if it is that of a decision.
+    pub(crate) fn decided_at(&self, rest: &[u8]) -> Option<Stamp> {
+        self.read_head(&mut Reader::new(rest)).ok()?.1
+    }
+
+    /// Reads the flags of a record, and the stamp of a decision.
+    fn read_head(&self, reader: &mut Reader<'_>) -> Result<(u8, Option<Stamp>), Malformed> {
+        let flags = reader.byte()?;
+        let after = (flags & IS_DECISION != 0).then(|| reader.signed()).transpose()?;
+        Ok((flags, after.map(|it| Stamp(self.id.begun.0.wrapping_add_signed(it)))))
+    }
+
     fn decode(&self, digest: Digest, rest: &[u8]) -> Result<PagedToken, Malformed> {
         let mut reader = Reader::new(rest);
-        let (flags, request) = (reader.byte()?, reader.array()?);
+        let ((flags, decided_at), request) = (self.read_head(&mut reader)?, reader.array()?);
         let has = |flag| flags & flag != 0;
         let ran_ms = self.id.begun.ms().wrapping_add_signed(reader.signed()?);
         let expires_at_ms = self.expires_at_ms.saturating_sub(reader.varint()?);
@@ -208,7 +228,7 @@ impl<'a> Page<'a> {
         let protocol = if has(IS_RESP3) { Protocol::Resp3 } else { Protocol::Resp2 };
         let read_count = || self.read_count(reader, has(HAS_COUNT_OF_SHORT_PERIOD));
         let counted = has(HAS_COUNT | HAS_COUNT_OF_SHORT_PERIOD).then(read_count).transpose()?;
-        let record = TokenRecord { user, request, protocol, reply };
+        let record = TokenRecord { user, request, protocol, reply, decided_at };
         Ok(PagedToken { digest, ran_ms, expires_at_ms, record, counted })
     }
 
@@ -273,6 +293,7 @@ mod tests {
             token("", Increment::Fraction(half.clone()), b""),
             token("usage:12", Increment::FieldFraction(name, half), b"$1\r\n1\r\n"),
         ];
+        tokens[2].record.decided_at = Some(Stamp(ID.begun.0 - 1));
         tokens[1].counted.as_mut().expect("a count").has_short_period = true;
         let record = TokenRecord::new(b"ann", 1, Protocol::Resp3, b"+OK\r\n".to_vec());
         tokens.push(PagedToken { digest: [1; 12], record, counted: None, ..tokens[0].clone() });

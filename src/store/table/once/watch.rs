@@ -4,10 +4,11 @@ use super::index::TokenIndex;
 use super::page::{Digest, Page, PageId, digest_of};
 use super::repeats::Repeats;
 use crate::forms::{Entry, VISIBLE};
-use crate::key::{KeyRef, OF_USERS, REPEATS, TOKENS, TRIM_HORIZONS};
+use crate::key::{KeyRef, OF_USERS, REPEATS, TOKENS, TRIM_HORIZONS, UNFETCHED, USER_CHANGES};
+use crate::table::set_copy::SetCopy;
 use crate::table::{Keyspace, LargeReplies, is_record_field};
 use headcount_base::hash::TOKEN_PAGES;
-use headcount_base::{Name, Replica};
+use headcount_base::{Name, Replica, Stamp};
 use headcount_crdt::Key;
 use parking_lot::Mutex;
 use smallvec::SmallVec;
@@ -43,6 +44,10 @@ pub struct TokenState {
     pub(crate) repeats: Repeats,
     /// The records that have large replies.
     pub large_replies: LargeReplies,
+    /// The decisions that a new primary has lacked.
+    pub(crate) unfetched: SetCopy,
+    /// The changes of users, which share the database of tokens.
+    pub(crate) user_changes: SetCopy,
 }
 
 impl TokenState {
@@ -60,6 +65,11 @@ impl TokenState {
         deadlines: RangeInclusive<u64>,
     ) -> Option<(PageId, u64)> {
         self.index.lock().take_open(me, deadlines)
+    }
+
+    /// The stamp of the latest decision of a node whose token this node has had.
+    pub(crate) fn last_decision_of(&self, node: u32) -> Stamp {
+        self.index.lock().last_decisions.get(&node).copied().unwrap_or_default()
     }
 
     /// Offers a page to later tokens.
@@ -95,6 +105,10 @@ impl Tokens<'_> {
             Some(id) => self.note_page(id, entry, now_ms),
             None if *entry.name == *TRIM_HORIZONS => {
                 self.keyspace.recording.trim_horizons.follow(entry, now_ms)
+            }
+            None if *entry.name == *UNFETCHED => self.keyspace.once.unfetched.follow(entry, now_ms),
+            None if *entry.name == *USER_CHANGES => {
+                self.keyspace.once.user_changes.follow(entry, now_ms)
             }
             None => {
                 self.keyspace.once.large_replies.follow(entry, now_ms);
@@ -143,6 +157,8 @@ impl Tokens<'_> {
         *self.keyspace.once.index.lock() = TokenIndex::default();
         self.keyspace.once.repeats.clear();
         self.keyspace.once.large_replies.clear();
+        self.keyspace.once.unfetched.replace([].into());
+        self.keyspace.once.user_changes.replace([].into());
         self.keyspace.recording.trim_horizons.set([0; 3]);
     }
 

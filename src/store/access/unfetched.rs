@@ -1,0 +1,47 @@
+//! The decisions with ONCE that no majority can have confirmed (O7 in docs/design/once.md).
+//!
+//! A new primary has fetched all that was confirmed. So each decision that another node has made
+//! after its last fetched one, and before the new tenure, is unconfirmed. A hidden set has these
+//! *gaps*. Each member is a node id and two stamps, big-endian in 4, 8 and 8 bytes.
+
+use super::Missing;
+use crate::key::{KeyRef, TOKENS, UNFETCHED};
+use crate::scope::Mode;
+use crate::table::Keyspace;
+use headcount_base::{NodeId, Stamp};
+use headcount_crdt::MemberDeadline;
+
+#[derive(Clone, Copy)]
+pub struct UnfetchedDecisions<'k> {
+    pub(super) keyspace: &'k Keyspace,
+}
+
+impl UnfetchedDecisions<'_> {
+    /// Records that a tenure begins at `first_stamp` without any further decisions of these nodes.
+    /// The gaps are kept for `kept_ms`. The caller blocks scripts.
+    pub fn begin_tenure(self, nodes: &[NodeId], first_stamp: Stamp, kept_ms: u64, now_ms: u64) {
+        let (set, known) = (KeyRef::new(TOKENS, UNFETCHED), self.keyspace.once.unfetched.members());
+        let deadline = MemberDeadline::Set(Some(now_ms.saturating_add(kept_ms)));
+        for node in nodes {
+            let last = self.keyspace.once.last_decision_of(node.get());
+            let start = [&node.get().to_be_bytes()[..], &last.0.to_be_bytes()].concat();
+            let mut keys = self.keyspace.open_while_blocked(&[set], Mode::Exclusive, now_ms);
+            _ = keys.edit_set(set, Missing::Create, |all| {
+                // The new gap includes the earlier ones with the same start.
+                known.iter().filter(|it| it.starts_with(&start)).for_each(|it| _ = all.remove(it));
+                all.insert(&[&start[..], &first_stamp.0.to_be_bytes()].concat(), deadline)
+            });
+        }
+    }
+
+    /// Whether a decision of a node lies in a gap.
+    pub(super) fn has(self, node: NodeId, decided_at: Stamp) -> bool {
+        let stamp = decided_at.0.to_be_bytes();
+        let is_around = |gap: &Vec<u8>| {
+            let stamps = gap.strip_prefix(&node.get().to_be_bytes());
+            let stamps = stamps.and_then(|it| it.split_at_checked(stamp.len()));
+            stamps.is_some_and(|(after, before)| *after < stamp[..] && stamp[..] < *before)
+        };
+        self.keyspace.once.unfetched.members().iter().any(is_around)
+    }
+}
