@@ -43,7 +43,7 @@ impl ReplicationEngine {
                 MoveEffect::Drain => {
                     keyspace.await_commands();
                     self.drain(keyspace, now);
-                    if self.moves.one_way().is_some() {
+                    if self.moves.one_way().is_some() && self.leadership.needs_quorum() {
                         self.logs.hand_over_drain = self.logs.progress.begun();
                     }
                     self.logs.outbound.request_all_acks();

@@ -70,13 +70,6 @@ impl MoveFacts for MoveView<'_> {
         writer.is_some_and(|it| versions.held(it).min(versions.delivered(it)) >= seq)
     }
 
-    fn has_writes_of(&self, node: NodeId, until_ms: MonoMs) -> bool {
-        let complete_ms = |peer: &PeerState| {
-            peer.freshness.complete_ms(self.reports.versions.held(peer.replica()?))
-        };
-        self.reports.peers.get(&node).and_then(complete_ms) > Some(until_ms)
-    }
-
     fn is_copying(&self, node: NodeId) -> bool {
         let arrived = self.reports.peers.get(&node).and_then(PeerState::version_report);
         arrived.is_some_and(|it| it.report.is_copying)

@@ -2,7 +2,6 @@
 //! and what follows for this node. docs/design/groups.md explains the design.
 
 mod division;
-mod hand_back;
 mod move_facts;
 mod moves;
 mod one_way;

@@ -23,9 +23,6 @@ pub(crate) trait MoveFacts {
     fn has_batch(&self, node: NodeId, seq: u64) -> bool;
     /// Whether a member's batch `seq` has come from that member, and this node has all up to it.
     fn has_received(&self, node: NodeId, seq: u64) -> bool;
-    /// Whether this node has all batches that a member had drained until after this time
-    /// (monotonic ms).
-    fn has_writes_of(&self, node: NodeId, until_ms: MonoMs) -> bool;
     /// Whether a member has reported that it [is copying](super::moves::Moves::is_copying).
     fn is_copying(&self, node: NodeId) -> bool;
     /// Whether this node has finished an anti-entropy round with a member that began after

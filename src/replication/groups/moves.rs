@@ -16,9 +16,8 @@
 mod waits;
 
 use super::division::Division;
-use super::hand_back::HandBack;
 use super::move_facts::MoveFacts;
-use super::one_way::{OneWayHandOver, SlotCopy};
+use super::one_way::{Need, OneWayHandOver, SlotCopy};
 use super::slot_table::SlotTable;
 use super::step::{HandOverState, MoveStep, SlotExchange};
 use crate::caller::Now;
@@ -79,10 +78,7 @@ pub(crate) struct Moves {
     drop_cursor: Option<u32>,
     /// The slots that are being handed over; `None` if there are none.
     handed_over: Option<SlotSet>,
-    /// Set while the new groups may have writes to these slots that the old groups lack.
-    hand_back: Option<HandBack>,
-    /// Whether `primary-quorum` is set, and then the state of the hand-over, if there is one.
-    needs_quorum: bool,
+    /// The state of their hand-over.
     one_way: Option<OneWayHandOver>,
     pub(crate) copy: SlotCopy,
     /// The slots that are being handed over to this node's group.
@@ -130,10 +126,10 @@ impl Moves {
         let slots = slot_map.slots(|it| it.phase() == SlotPhase::HandingOver);
         let handed_over = Some(slots).filter(|it| !it.is_empty());
         if handed_over != self.handed_over {
-            (self.handed_over, self.hand_back, self.one_way) = (handed_over, None, None);
+            self.one_way = handed_over.as_ref().map(|_| OneWayHandOver::default());
+            self.handed_over = handed_over;
         }
-        self.step =
-            if self.hand_back.is_some() { MoveStep::HandingBack } else { MoveStep::Announced };
+        self.step = MoveStep::Announced;
         self.drop_cursor = self.drop_cursor.and(Some(0));
         if std::mem::replace(&mut self.division, Division::of(slot_map, group)) != self.division {
             self.copy.note_new_division();
@@ -174,7 +170,7 @@ impl Moves {
         }
         let is_copying = |node| self.handed_over.is_some() && facts.is_copying(node);
         if !facts.is_view_agreed() || self.is_copying(facts) || facts.others().any(is_copying) {
-            return self.await_members(facts, now);
+            return self.await_members(facts);
         }
         if self.step.exchange().is_none_or(|exchange| exchange.view != facts.view_hash()) {
             return self.begin_exchange(facts, now);
@@ -190,7 +186,7 @@ impl Moves {
     }
 
     /// Whether this node has started or joined in a hand-over, and has yet to compare itself with
-    /// every member. That may take as long as the first copy, so the old groups serve meanwhile.
+    /// every member. That may take as long as the first copy.
     ///
     /// A node of an old group needs only its own group. If that has lost the keys, it must not
     /// serve while it copies them back.
@@ -206,14 +202,11 @@ impl Moves {
         sources.any(|node| !facts.has_compared(node, MonoMs::ZERO))
     }
 
-    /// Has the old groups serve until all members are ready for the step.
-    fn await_members(&mut self, facts: &impl MoveFacts, now: Now) -> Vec<MoveEffect> {
+    /// Waits until all members are ready for the step.
+    fn await_members(&mut self, facts: &impl MoveFacts) -> Vec<MoveEffect> {
         let mut effects = Vec::new();
         if self.step.exchange().is_some() {
             self.restart_step(facts.slot_map(), &facts.settings().group);
-        }
-        if self.hand_back.take_if(|it| it.advance(facts, now, &mut effects)).is_some() {
-            self.set_step(MoveStep::Announced, facts);
         }
         if self.is_copying(facts) && facts.is_view_agreed() {
             let lacked = facts.others().filter(|node| !facts.has_compared(*node, MonoMs::ZERO));
@@ -243,8 +236,6 @@ impl Moves {
     pub(crate) fn note_drained(&mut self, last_batch: u64) {
         if let Some(exchange) = self.step.exchange_mut() {
             exchange.last_batch = last_batch;
-        } else if let Some(hand_back) = &mut self.hand_back {
-            hand_back.last_batch = last_batch;
         }
     }
 
@@ -284,7 +275,6 @@ impl Moves {
         let have_delivered = exchange.progress >= MoveProgress::Delivered
             && facts.have_reached(MoveProgress::Delivered);
         if have_delivered || is_late {
-            self.hand_back = self.handed_over.is_some().then(HandBack::default);
             self.set_step(MoveStep::Settled(exchange), facts);
         }
     }
@@ -424,7 +414,6 @@ impl Moves {
         let has_exchanged =
             matches!(self.step, MoveStep::Settled(it) if it.progress == MoveProgress::Exchanged);
         self.is_in_step() && !(has_exchanged && slot_map.is_moving())
-            || matches!(self.step, MoveStep::HandingBack)
             || self.one_way.as_ref().is_some_and(OneWayHandOver::is_busy)
     }
 
@@ -445,10 +434,8 @@ impl Moves {
     }
 
     fn publish(&mut self, slot_map: &SlotMap, group: &str) {
-        let is_one_way = self.needs_quorum && self.handed_over.is_some();
-        self.one_way = is_one_way.then(|| self.one_way.take().unwrap_or_default());
-        let one_way = self.one_way.as_ref().map(|it| it.stage);
-        self.table.publish(slot_map, &HandOverState { step: self.step, one_way }, group);
+        let stage = self.one_way.as_ref().map(|it| it.stage).unwrap_or_default();
+        self.table.publish(slot_map, &HandOverState { step: self.step, stage }, group);
     }
 
     pub(crate) fn one_way(&self) -> Option<&OneWayHandOver> {
@@ -459,19 +446,22 @@ impl Moves {
         self.one_way.as_mut()
     }
 
-    /// Advances a hand-over under `primary-quorum`. Has to follow [`Moves::advance`].
+    /// Advances a hand-over. Has to follow [`Moves::advance`].
     pub(crate) fn advance_one_way(
         &mut self,
         needs_quorum: bool,
         facts: &impl MoveFacts,
         now: Now,
     ) -> Option<MoveEffect> {
-        let state = |moves: &Moves| (moves.needs_quorum, moves.one_way.as_ref().map(|it| it.stage));
-        let before = state(self);
-        self.needs_quorum = needs_quorum;
-        let effect =
-            self.one_way.as_mut().and_then(|it| it.advance(&self.step, &self.copy, facts, now));
-        if state(self) != before {
+        let need = if needs_quorum {
+            Need::Release
+        } else {
+            Need::Copy { is_done: !self.is_copying(facts) }
+        };
+        let one_way = self.one_way.as_mut()?;
+        let (before, effect) =
+            (one_way.stage, one_way.advance((&self.step, need), &self.copy, facts, now));
+        if one_way.stage != before {
             self.publish(facts.slot_map(), &facts.settings().group);
         }
         effect

@@ -1,5 +1,5 @@
-//! A hand-over of slots under `primary-quorum` (Q6). Two groups must never serve a slot at once, so
-//! the old one stops for good, and the new one begins when it has what the old one has released.
+//! A hand-over of slots (Q6). The old group stops serving them for good. With a quorum, the new
+//! group takes decisions only once it has what the old one has released.
 
 use super::move_facts::MoveFacts;
 use super::moves::{MoveEffect, SETTLING_TIMEOUTS};
@@ -41,6 +41,16 @@ impl SlotCopy {
     }
 }
 
+/// What a node of a new group waits for, once all nodes have stopped serving the slots.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Need {
+    Release,
+    /// Without a quorum, only a node that has started during the hand-over has to fetch anything.
+    Copy {
+        is_done: bool,
+    },
+}
+
 /// What a node knows of the current hand-over.
 #[derive(Debug, Default)]
 pub(crate) struct OneWayHandOver {
@@ -77,7 +87,7 @@ impl OneWayHandOver {
 
     pub(super) fn advance(
         &mut self,
-        step: &MoveStep,
+        (step, need): (&MoveStep, Need),
         copy: &SlotCopy,
         facts: &impl MoveFacts,
         now: Now,
@@ -92,7 +102,8 @@ impl OneWayHandOver {
         });
         self.fetched.extend(fetched.map(|(node, _)| slot_map.group_of(*node).to_owned()));
         // A node of this group sends a release only when it has fetched from all old groups.
-        let has_all = self.fetched.contains(&settings.group)
+        let has_all = need == Need::Copy { is_done: true }
+            || self.fetched.contains(&settings.group)
             || slot_map
                 .hand_overs()
                 .all(|(from, to)| to != settings.group || self.fetched.contains(from));
@@ -100,16 +111,17 @@ impl OneWayHandOver {
         let is_settled = match step {
             MoveStep::Settled(_) => true,
             MoveStep::Settling(_) => false,
-            MoveStep::Announced | MoveStep::HandingBack => {
-                waited_ms >= settings.node_timeout_ms / 3
-            }
+            MoveStep::Announced => waited_ms >= settings.node_timeout_ms / 3,
         };
         self.stage = match self.stage {
             OneWayStage::Settling if !is_settled => OneWayStage::Settling,
             _ if has_all => OneWayStage::Fetched,
             _ if waited_ms >= settings.node_timeout_ms * SETTLING_TIMEOUTS => OneWayStage::Overdue,
             OneWayStage::Unreleased => OneWayStage::Unreleased,
-            _ if self.releases.is_empty() && waited_ms >= settings.silent_ms() => {
+            _ if need == Need::Release
+                && self.releases.is_empty()
+                && waited_ms >= settings.silent_ms() =>
+            {
                 OneWayStage::Unreleased
             }
             _ => OneWayStage::Fetching,

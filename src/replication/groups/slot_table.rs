@@ -142,7 +142,7 @@ fn unreleased(
     state: &HandOverState,
     group: &str,
 ) -> Option<(SlotSet, PrimaryRoute)> {
-    let route = match state.one_way? {
+    let route = match state.stage {
         OneWayStage::Unreleased => PrimaryRoute::Wait,
         OneWayStage::Overdue => PrimaryRoute::NoQuorum,
         OneWayStage::Settling | OneWayStage::Fetching | OneWayStage::Fetched => return None,

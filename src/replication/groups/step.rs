@@ -9,7 +9,7 @@ use headcount_base::MonoMs;
 /// What this node knows of the current step of all moves.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) enum MoveStep {
-    /// Some members may not have heard of the step, so the old groups still serve clients.
+    /// Some members may not have heard of the step.
     #[default]
     Announced,
     /// All members know of the step, but some may lack what others had written until then. Commands
@@ -17,9 +17,6 @@ pub(super) enum MoveStep {
     Settling(SlotExchange),
     /// The new groups serve the slots that are being handed over.
     Settled(SlotExchange),
-    /// The step has restarted after the new groups had served. Commands on slots that are being
-    /// handed over wait until the old groups have those writes.
-    HandingBack,
 }
 
 /// This node's part of a step that all members know of.
@@ -39,14 +36,14 @@ pub(super) struct SlotExchange {
 impl MoveStep {
     pub(crate) fn exchange(&self) -> Option<&SlotExchange> {
         match self {
-            MoveStep::Announced | MoveStep::HandingBack => None,
+            MoveStep::Announced => None,
             MoveStep::Settling(exchange) | MoveStep::Settled(exchange) => Some(exchange),
         }
     }
 
     pub(crate) fn exchange_mut(&mut self) -> Option<&mut SlotExchange> {
         match self {
-            MoveStep::Announced | MoveStep::HandingBack => None,
+            MoveStep::Announced => None,
             MoveStep::Settling(exchange) | MoveStep::Settled(exchange) => Some(exchange),
         }
     }
@@ -57,7 +54,7 @@ impl MoveStep {
     }
 }
 
-/// How far a hand-over under `primary-quorum` has come on this node. It never goes back.
+/// How far a hand-over has come on this node. It never goes back.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum OneWayStage {
     /// All commands on the slots wait.
@@ -77,8 +74,7 @@ pub(super) enum OneWayStage {
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct HandOverState {
     pub(super) step: MoveStep,
-    /// `None` without `primary-quorum`.
-    pub(super) one_way: Option<OneWayStage>,
+    pub(super) stage: OneWayStage,
 }
 
 impl HandOverState {
@@ -93,8 +89,8 @@ impl HandOverState {
         if assignment.phase() != SlotPhase::HandingOver {
             return Some(assignment.owner());
         }
-        if let Some(stage) = self.one_way.filter(|_| assignment.from() != assignment.to()) {
-            return match (stage, assignment.to() == own_group) {
+        if assignment.from() != assignment.to() {
+            return match (self.stage, assignment.to() == own_group) {
                 (OneWayStage::Settling, _) | (OneWayStage::Fetching, true) => None,
                 _ => Some(assignment.to()),
             };
@@ -105,7 +101,7 @@ impl HandOverState {
         }
         match self.step {
             MoveStep::Announced => Some(assignment.from()),
-            MoveStep::Settling(_) | MoveStep::HandingBack => None,
+            MoveStep::Settling(_) => None,
             MoveStep::Settled(_) => Some(assignment.to()),
         }
     }

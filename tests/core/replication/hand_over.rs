@@ -42,7 +42,7 @@ fn until_handed_over() -> (Mesh, u64) {
 }
 
 #[test]
-fn the_old_group_answers_again_only_with_the_writes_of_the_new_one() {
+fn the_new_group_goes_on_answering_when_a_join_interrupts_the_move() {
     let (mut mesh, ms) = until_handed_over();
     mesh.slow_down(NEW, OLD, KIND_BATCH);
     mesh.nodes[NEW].count(KEY, ms);
@@ -52,25 +52,20 @@ fn the_old_group_answers_again_only_with_the_writes_of_the_new_one() {
     mesh.connect(OLD, 2, ms + 100);
     for ms in (ms + 100..ms + 3_000).step_by(50) {
         mesh.run(ms..ms + 50);
-        assert_ne!(read(&mesh, OLD, ms).as_deref(), Some("1"));
+        assert_eq!([OLD, NEW].map(|node| read(&mesh, node, ms)), [None, Some("2".to_owned())]);
     }
-    mesh.speed_up(ms + 3_000);
-    mesh.run(ms + 3_000..ms + 4_000);
-    assert_eq!(read(&mesh, OLD, ms + 4_000).as_deref(), Some("2"));
 }
 
 #[test]
-fn the_old_group_answers_while_a_restarted_node_copies_the_keys_again() {
+fn a_restarted_node_of_the_new_group_answers_only_once_it_has_copied_the_keys_again() {
     let (mut mesh, ms) = until_handed_over();
     mesh.restart(NEW, of_new_group(2, 20, ms), ms);
     mesh.run(ms..ms + 100);
     mesh.slow_down(OLD, NEW, KIND_STATES);
     mesh.connect(OLD, NEW, ms + 100);
-    // Commands may wait for a moment.
-    mesh.run(ms + 100..ms + 300);
-    for ms in (ms + 300..ms + 25_000).step_by(50) {
+    for ms in (ms + 100..ms + 25_000).step_by(50) {
         mesh.run(ms..ms + 50);
-        assert_eq!([OLD, NEW].map(|node| read(&mesh, node, ms)), [Some("1".to_owned()), None]);
+        assert_eq!([OLD, NEW].map(|node| read(&mesh, node, ms)), [None, None]);
     }
     mesh.speed_up(ms + 25_000);
     mesh.run(ms + 25_000..ms + 27_000);
