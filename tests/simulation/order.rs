@@ -33,3 +33,9 @@ fn both_nodes_of_a_pair_count_and_update_through_a_fault() {
 fn counts_and_decisions_stay_right_whatever_fails() {
     Profile::Storm.check(20);
 }
+
+/// A new primary on slow links pushes onto a list whose deletion its followers have collected.
+#[test]
+fn a_causal_gap_holds_decisions_up_for_one_round_trip() {
+    Profile::OneFault.check_seeds([2056].into_iter());
+}

@@ -60,6 +60,9 @@ pub(crate) struct PeerSync {
     gap_keys: BTreeSet<NamedKey>,
     /// The keys in the open request by name, in the order of the request; empty if none is open.
     requested: Vec<NamedKey>,
+    /// The peer's batch that directly follows those which this node holds, if it lacks only the
+    /// keys that are queued or requested.
+    incomplete: Option<(Replica, u64)>,
 }
 
 /// A round that has ended. This node now holds what the peer held when the round began.
@@ -189,6 +192,7 @@ impl PeerSync {
     ) -> Vec<EncodedFrame> {
         let questions = match (answer.what, &mut self.client) {
             (SyncReply::Large(large), _) => {
+                self.incomplete = None;
                 self.large.extend(large);
                 return Vec::new();
             }
@@ -203,10 +207,24 @@ impl PeerSync {
         questions.unwrap_or_default()
     }
 
+    /// Records that a batch has arrived in its order, and that only causal gaps keep this node from
+    /// holding it.
+    pub(crate) fn note_incomplete(&mut self, batch_log: Replica, seq: u64) {
+        self.incomplete = Some((batch_log, seq));
+    }
+
+    /// Returns that batch once the requests by name have closed all its gaps. Waiting for the round
+    /// instead would hold up a primary's replies for several round trips.
+    pub(crate) fn take_completed(&mut self) -> Option<(Replica, u64)> {
+        if self.is_fetching() { None } else { self.incomplete.take() }
+    }
+
     /// Records that the states of an answer are merged.
     pub(crate) fn merged(&mut self, head: &StatesHead, now: Now) {
-        if let AnswerKind::Named { answered } = head.of {
-            self.end_request(answered);
+        match head.of {
+            AnswerKind::Named { answered } => self.end_request(answered),
+            // The states of a round may be older than the incomplete batch.
+            _ => self.incomplete = None,
         }
         let client = self.client.as_mut().filter(|client| client.round == head.round);
         client.into_iter().for_each(|client| client.stepped_ms = now.mono_ms);
@@ -281,6 +299,7 @@ impl PeerSync {
     /// round.
     pub(crate) fn note_restart(&mut self) {
         self.is_requested |= self.has_gap() || self.is_fetching();
+        self.incomplete = None;
         self.gap_keys.clear();
         self.missing.clear();
         self.large.clear();

@@ -217,6 +217,9 @@ impl ReplicationEngine {
                 && !self.membership.settings().survives;
             self.ticks.wake_by(peer.ack_batch(is_light && !needs_report, needs_report, now));
             peer.sync.fetch(merged.gap_keys.into_iter());
+            if merged.has_gap && self.logs.versions.held(sender) + 1 == head.seq {
+                peer.sync.note_incomplete(sender, head.seq);
+            }
             peer.note_data(now);
             if is_missing {
                 peer.sync.note_gap(sender, head.seq);
@@ -256,6 +259,10 @@ impl ReplicationEngine {
         }
         self.logs.journal.iter_mut().for_each(|journal| journal.states(payload));
         self.peers.states_merged(node, &head, now);
+        if let Some(batch) = self.peers.get_mut(&node).and_then(|peer| peer.sync.take_completed()) {
+            self.logs.versions.joined(&[batch].into());
+            self.peers.with(node, PeerState::report_soon);
+        }
         if !self.merger.is_blocking {
             self.review_round(node, now);
         }

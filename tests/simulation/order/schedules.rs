@@ -124,14 +124,19 @@ impl Profile {
         Schedule { nodes, delay_max_ms: random.pick(&[1, 5, 20]), outages }
     }
 
-    /// Runs schedules, and reports all that fail.
+    /// Runs `count` schedules, or as many as the environment asks for.
     pub fn check(self, count: u64) {
+        self.check_seeds(seeds(count));
+    }
+
+    /// Runs schedules, and reports all that fail.
+    pub fn check_seeds(self, seeds: impl Iterator<Item = u64>) {
         let failure = |seed| {
             let schedule = self.schedule(seed);
             let error = schedule.run(seed).err()?;
             Some(format!("HEADCOUNT_SEED={seed} {error}\n    {schedule:?}\n"))
         };
-        let failures = Vec::from_iter(seeds(count).filter_map(failure));
+        let failures = Vec::from_iter(seeds.filter_map(failure));
         assert!(failures.is_empty(), "{} schedules fail:\n{}", failures.len(), failures.concat());
     }
 }
