@@ -3,6 +3,7 @@
 //! step have what the reply shows (D2). One probe ends both kinds of wait.
 
 use super::{Connection, End, Stop};
+use crate::link::ServedChannel;
 use headcount_command::{After, Counts};
 use headcount_node::Receipts;
 use headcount_node::clients::flag;
@@ -109,7 +110,11 @@ impl Connection<'_> {
         if outcome == QuorumOutcome::Unknown {
             self.await_settled().await?;
         }
-        Ok(())
+        // The probe may have outlasted a cut, in which the client's node has given up (D6).
+        match self.stream.channel().map(ServedChannel::heard_from_origin) {
+            Some(heard) => self.finish(flag::AWAITS_REPLY, heard).await,
+            None => Ok(()),
+        }
     }
 
     /// Records the outcome of a probe from after the arrival of all buffered requests.

@@ -15,6 +15,9 @@ pub(crate) const WINDOW_BYTES: usize = 256 << 10;
 /// [`kind::TICKET`] nor [`kind::VERDICTS`].
 pub(crate) const KEEPS_POPS: u8 = 1;
 
+/// The payload of an origin's [`kind::READY`]. 0.5.0 sends none, and knows no [`kind::ECHO`].
+pub(crate) const ECHOES: u8 = 1;
+
 const HEADER_BYTES: usize = 17;
 
 pub(crate) mod kind {
@@ -55,6 +58,8 @@ pub(crate) mod kind {
     pub(crate) const BROKEN: u8 = 20;
     /// From the target: it stops. All channels are closed, as by [`CLOSED`].
     pub(crate) const GOODBYE: u8 = 21;
+    /// From the target, after a silence. The origin sends it back.
+    pub(crate) const ECHO: u8 = 22;
 }
 
 /// All of a client's state that the requests of a round depend on, except for its user.

@@ -18,6 +18,7 @@ mod links;
 mod origin;
 mod pipe;
 mod pops;
+mod silence;
 mod target;
 
 pub(crate) use frame::{ChannelTracking, ForwardingContext};

@@ -1,7 +1,7 @@
 //! The end of a link at which clients send their requests.
 
 use super::frame::{
-    ChannelTracking, Digests, ForwardingContext, LinkFrame, Permissions, WINDOW_BYTES, kind,
+    ChannelTracking, Digests, ECHOES, ForwardingContext, LinkFrame, Permissions, WINDOW_BYTES, kind,
 };
 use super::pipe::{Duplex, Pipe};
 use hashbrown::HashMap;
@@ -120,7 +120,7 @@ impl ForwardingLink {
 
     /// Transfers the link's frames. Returns why it has ended.
     pub(super) async fn run(&self, stream: impl Duplex + 'static) -> io::Error {
-        self.pipe.send(kind::READY, 0, &(), &[]);
+        self.pipe.send(kind::READY, 0, &ECHOES, &[]);
         self.pipe.run(stream, |frame| self.receive(&frame)).await
     }
 
@@ -133,6 +133,10 @@ impl ForwardingLink {
         if frame.kind == kind::VERDICTS {
             self.verdicts_echoed.set(frame.channel);
             self.changed.notify_waiters();
+            return Ok(());
+        }
+        if frame.kind == kind::ECHO {
+            self.pipe.send(kind::ECHO, 0, &(), &[]);
             return Ok(());
         }
         if frame.kind == kind::GOODBYE {

@@ -5,6 +5,7 @@ use super::frame::{
     ChannelTracking, ForwardingContext, KEEPS_POPS, LinkFrame, Permissions, WINDOW_BYTES, kind,
 };
 use super::pipe::{Duplex, Pipe};
+use super::silence::Silence;
 use hashbrown::HashMap;
 use headcount_acl::{RuleContext, UnknownNames, User};
 use headcount_base::NodeId;
@@ -35,6 +36,7 @@ pub(super) struct LinkTarget {
     origin: Option<NodeId>,
     executor: Executor,
     pipe: Rc<Pipe>,
+    silence: Rc<Silence>,
     channels: RefCell<HashMap<u64, Rc<ChannelState>, foldhash::fast::FixedState>>,
     tasks: RefCell<JoinSet<()>>,
 }
@@ -67,6 +69,7 @@ pub(crate) struct ServedChannel {
     id: u64,
     state: Rc<ChannelState>,
     pipe: Rc<Pipe>,
+    silence: Rc<Silence>,
     node: Arc<Node>,
     /// The origin's node id; `None` if it is this node.
     pub(crate) origin: Option<NodeId>,
@@ -77,8 +80,8 @@ pub(crate) struct ServedChannel {
 
 impl LinkTarget {
     pub(crate) fn new(node: Arc<Node>, origin: Option<NodeId>, executor: Executor) -> LinkTarget {
-        let (pipe, channels, tasks) = Default::default();
-        LinkTarget { node, origin, executor, pipe, channels, tasks }
+        let (pipe, silence, channels, tasks) = Default::default();
+        LinkTarget { node, origin, executor, pipe, silence, channels, tasks }
     }
 
     /// Serves the link, and returns why it has ended. Its channels end when `self` is dropped.
@@ -104,17 +107,26 @@ impl LinkTarget {
     }
 
     fn receive(&self, frame: &LinkFrame<'_>) -> io::Result<()> {
-        if frame.kind == kind::READY {
-            self.pipe.send(kind::READY, 0, &KEEPS_POPS, &[]);
-            return Ok(());
+        match frame.kind {
+            kind::READY => {
+                self.pipe.send(kind::READY, 0, &KEEPS_POPS, &[]);
+                if self.origin.is_some() && !frame.payload.is_empty() {
+                    self.silence.note_echo();
+                }
+            }
+            kind::ECHO => {
+                self.silence.note_echo();
+                let channels = self.channels.borrow();
+                channels.values().filter_map(|it| it.waker.take()).for_each(Waker::wake);
+            }
+            kind::VERDICTS => self.receive_verdicts(frame)?,
+            kind::OPEN => self.open(frame.channel),
+            _ => self.receive_on_channel(frame)?,
         }
-        if frame.kind == kind::VERDICTS {
-            return self.receive_verdicts(frame);
-        }
-        if frame.kind == kind::OPEN {
-            self.open(frame.channel);
-            return Ok(());
-        }
+        Ok(())
+    }
+
+    fn receive_on_channel(&self, frame: &LinkFrame<'_>) -> io::Result<()> {
         // The origin may have abandoned the channel.
         let Some(state) = self.channels.borrow().get(&frame.channel).cloned() else {
             return Ok(());
@@ -195,7 +207,8 @@ impl LinkTarget {
         let (state, pipe, origin) = (Rc::new(state), self.pipe.clone(), self.origin);
         self.channels.borrow_mut().insert(id, state.clone());
         let is_stopping = node.shutdown.requested().is_some();
-        let channel = ServedChannel { id, state, pipe, node, origin, is_clean: is_stopping };
+        let (silence, is_clean) = (self.silence.clone(), is_stopping);
+        let channel = ServedChannel { id, state, pipe, silence, node, origin, is_clean };
         if !is_stopping {
             while tasks.try_join_next().is_some() {}
             tasks.spawn_local((self.executor)(channel));
@@ -212,6 +225,9 @@ impl LinkTarget {
             // The origin looks for another node then.
             state.client.kill();
         } else {
+            if context.is_mixed {
+                self.silence.note_round(&self.pipe);
+            }
             state.input.borrow_mut().extend_from_slice(requests);
             state.context.set(Some(context));
             state.credit.set(WINDOW_BYTES);
@@ -264,6 +280,19 @@ impl ServedChannel {
         self.state.is_cancelled.get()
     }
 
+    /// Waits until the client is killed in case its origin has given the round up.
+    pub(crate) fn heard_from_origin(&self) -> impl Future<Output = ()> + use<> {
+        self.silence.check(&self.pipe);
+        let (silence, state) = (self.silence.clone(), self.state.clone());
+        poll_fn(move |context| {
+            if !silence.awaits_echo() {
+                return Poll::Ready(());
+            }
+            state.waker.set(Some(context.waker().clone()));
+            Poll::Pending
+        })
+    }
+
     /// Tells the origin that the round's last request has to block on another node, as `request`.
     pub(crate) fn resume(&self, request: &[u8]) {
         self.pipe.send(kind::RESUME, self.id, &(), request);
@@ -296,7 +325,8 @@ impl AsyncRead for ServedChannel {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let (state, input) = (&self.state, &mut *self.state.input.borrow_mut());
-        let Some(rest @ [_, ..]) = input.get(state.read.get()..) else {
+        let rest = input.get(state.read.get()..).filter(|_| !self.silence.awaits_echo());
+        let Some(rest @ [_, ..]) = rest else {
             state.waker.set(Some(context.waker().clone()));
             return Poll::Pending;
         };

@@ -1,5 +1,8 @@
 //! In a partition every node goes on counting, reading and updating. Only the majority decides.
 
+use std::thread::sleep;
+use std::time::Duration;
+
 use super::{await_voters, pool, start};
 use crate::forwarding::{assert_error, await_online, call, pipeline, reply, send};
 use crate::nodes::Cluster;
@@ -107,4 +110,19 @@ fn a_node_without_a_majority_reports_no_expiry() {
     });
     call(client, "PUBLISH end now");
     assert!(reply(listener).ends_with("\"now\""));
+}
+
+/// The SET reaches the primary after the follower has given it up, and long before the CLOSE.
+#[test]
+fn a_set_that_a_follower_has_run_itself_does_not_undo_a_later_logout() {
+    let cluster = start(3, &["--cluster-node-timeout", "600000"]);
+    let [primary, follower, _] = &mut pool(&cluster);
+    assert_eq!(call(follower, "SET other 1"), "OK");
+    let delay = Duration::from_secs(3);
+    cluster.between(&[0, 2], &[1], Way::Slow(delay));
+    assert_eq!(call(follower, "SET session ann"), "OK");
+    assert_eq!(call(follower, "DEL session"), "(integer) 1");
+    sleep(delay);
+    cluster.heal().converge();
+    assert_eq!(call(primary, "GET session"), "(nil)");
 }
