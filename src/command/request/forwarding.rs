@@ -47,6 +47,8 @@ pub struct Forwarding {
     pub has_changed_libraries: bool,
     /// What the present batch has done to users, which all nodes have to learn before its replies.
     pub user_edits: Option<Box<UserEdits>>,
+    /// Whether the wait for a majority's users has succeeded, until the command is repeated.
+    pub has_latest_users: Option<bool>,
     /// Whether the origin has to have the writes of the requests before it gets their replies.
     pub is_mixed: bool,
     /// Whether CLIENT CACHING covers the requests of the round.

@@ -9,7 +9,7 @@ use super::users::{lost_subscribers, saved_rules};
 use crate::{Call, CommandError};
 use headcount_acl::{DEFAULT_USER, NOT_IN_FILE, User, UserChange, UserHistory, parse_file};
 use headcount_node::{FileDigests, Followed, Node, clock};
-use headcount_resp::KnownError;
+use headcount_resp::{KnownError, Words};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering::{Acquire, Release};
 
@@ -26,15 +26,26 @@ pub struct UserEdits {
     /// The new digests of the users' lines and of `requirepass`, if files were read or written.
     pub(crate) lines: Option<BTreeMap<Vec<u8>, u64>>,
     pub(crate) password: Option<u64>,
+    /// Whether the next command waits to be repeated once this node has a majority's changes.
+    pub wants_latest: bool,
+    /// A CONFIG SET that the other nodes have to run, so that their `requirepass` is not outdated.
+    pub directive: Option<Words>,
 }
 
-/// Checks that a change of users can reach the cluster.
-pub(crate) fn check(node: &Node) -> Result<(), CommandError> {
-    match &node.cluster {
-        Some(_) if node.lacks_data() => {
+/// Checks that a change of users can reach the cluster, and starts from the users as they are now.
+/// A change is shared as a whole, so one of an old copy would bring a revoked password back.
+pub(crate) fn check(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
+    let Some(cluster) = &call.node.cluster else { return Ok(()) };
+    match call.session.forwarding.has_latest_users.take() {
+        _ if call.node.lacks_data() => {
             Err(CommandError::fixed(KnownError::LoadingFromPeers.text()))
         }
-        Some(it) if it.primary.is_in_minority() || it.primary.lacks_quorum() => Err(NO_QUORUM),
+        _ if cluster.primary.is_in_minority() || cluster.primary.lacks_quorum() => Err(NO_QUORUM),
+        Some(false) => Err(NO_QUORUM),
+        None if call.session.can_repeat() => {
+            note(call, |edits| edits.wants_latest = true);
+            Err(CommandError::Contended)
+        }
         _ => Ok(()),
     }
 }

@@ -14,6 +14,8 @@ pub struct SyncedCalls {
     open: AtomicU64,
     /// The calls up to this one may run.
     passed: AtomicU64,
+    /// The calls up to this one were considered at the last tick.
+    seen: AtomicU64,
     /// The nodes that calls waited for at the last tick, each with the last call that did not.
     missing: Mutex<Vec<(u64, MissingNode)>>,
 }
@@ -68,6 +70,7 @@ impl SyncedCalls {
         let passed = missing.iter().map(|(passed, _)| *passed).fold(last, u64::min);
         self.passed.fetch_max(passed, SeqCst);
         *self.missing.lock() = missing;
+        self.seen.fetch_max(last, SeqCst);
     }
 }
 
@@ -75,6 +78,11 @@ impl SyncedCall {
     /// Whether this node has every write that was acknowledged before the call began.
     pub fn is_passed(&self) -> bool {
         self.calls.passed.load(SeqCst) >= self.number
+    }
+
+    /// Whether the engine has seen the call, so that [`SyncedCall::missing`] is complete.
+    pub fn is_seen(&self) -> bool {
+        self.calls.seen.load(SeqCst) >= self.number
     }
 
     /// The nodes that the call waits for. There may be none if the engine has not seen the call.

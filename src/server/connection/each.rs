@@ -44,7 +44,7 @@ impl Connection<'_> {
     }
 
     /// Returns the outcome of a request on each node that `is_meant` selects, with the node's id.
-    async fn ask_nodes(
+    pub(super) async fn ask_nodes(
         &mut self,
         request: &Words,
         is_meant: impl Fn(NodeId) -> bool,

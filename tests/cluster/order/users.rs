@@ -7,8 +7,9 @@ use tempfile::TempDir;
 
 use super::faults::cut_off;
 use super::{await_voters, start};
-use crate::forwarding::{assert_error, await_online, call, pipeline, reply};
+use crate::forwarding::{assert_error, await_online, call, pipeline, reply, send};
 use crate::nodes::Cluster;
+use crate::proxy::Way;
 use crate::support::eventually;
 
 const SECRET: [&str; 2] = ["--cluster-secret", "only the nodes have it"];
@@ -103,4 +104,34 @@ fn a_change_outlasts_restarts_until_the_files_are_edited() {
     fs::write(folder.path().join("1"), FILE).expect("a file");
     assert_eq!(call(&mut cluster.server(1).connect(), "ACL LOAD"), "OK");
     assert_eq!(admitted(&cluster), [3, 3, 0, 0, 0]);
+}
+
+#[test]
+fn a_node_that_lags_does_not_bring_a_deleted_user_back() {
+    let cluster = start_with_files(&TempDir::new().expect("a folder"));
+    let lagging = &mut cluster.server(2).connect();
+    cluster.between(&[2], &[0, 1], Way::Silent);
+    send(lagging, &["ACL SETUSER ann +get"]);
+    assert_eq!(call(&mut cluster.server(0).connect(), "ACL DELUSER ann"), "(integer) 1");
+    assert_error(&reply(lagging), "NOQUORUM");
+    cluster.heal();
+    eventually("the node takes changes", || call(lagging, "ACL SETUSER ann +get") == "OK");
+    assert_eq!(nodes_that_admit(&cluster, "ann old"), 0);
+}
+
+#[test]
+fn no_node_keeps_a_revoked_requirepass() {
+    let folder = TempDir::new().expect("a folder");
+    let cluster = start_with_files(&folder);
+    let [first, second, away] = &mut [0, 1, 2].map(|node| cluster.server(node).connect());
+    assert_eq!(call(first, "CONFIG SET requirepass old"), "OK");
+    cluster.between(&[2], &[0, 1], Way::Reset);
+    eventually("the password changes", || call(first, "CONFIG SET requirepass new") == "OK");
+    assert_eq!(call(second, "CONFIG GET requirepass"), "1) \"requirepass\"\n2) \"new\"");
+    assert_eq!(call(second, "ACL LOAD"), "OK");
+    cluster.heal();
+    eventually("the node refuses", || call(away, "ACL LOAD").contains("CONFIG SET requirepass"));
+    for node in 0..3 {
+        assert_eq!(call(&mut cluster.server(node).connect_early(), "AUTH new"), "OK");
+    }
 }

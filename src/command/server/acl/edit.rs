@@ -36,12 +36,12 @@ pub(crate) const DELUSER: Command = Command {
 };
 
 fn setuser(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
-    let name = &call.args[2];
-    if !is_valid_name(name) {
+    if !is_valid_name(&call.args[2]) {
         let text = "ERR Usernames can't contain spaces or null characters";
         return Err(CommandError::fixed(text));
     }
-    shared_users::check(call.node)?;
+    shared_users::check(call)?;
+    let name = &call.args[2];
     let words: Vec<&[u8]> = call.args.from(3).iter().collect();
     let (rules, config) = (rules(call.node), call.node.config());
     let change = |old: Option<&User>| -> Result<User, String> {
@@ -74,7 +74,7 @@ fn deluser(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     if call.args.from(2).iter().any(|name| name == DEFAULT_USER) {
         return Err(CommandError::fixed("ERR The 'default' user cannot be removed"));
     }
-    shared_users::check(call.node)?;
+    shared_users::check(call)?;
     let names = call.args.from(2);
     let deleted: Vec<_> = names.iter().filter_map(|name| call.node.access.remove(name)).collect();
     close_clients(call, &deleted);

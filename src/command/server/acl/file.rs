@@ -8,7 +8,8 @@ use crate::request::users::{digests_of_file, read_file, saved_users};
 use crate::server::replace_file::{failure, replace_file};
 use crate::table::Command;
 use crate::{Call, CommandError};
-use headcount_acl::write_file;
+use headcount_acl::{DEFAULT_USER, write_file};
+use headcount_node::Node;
 use std::path::PathBuf;
 
 pub(crate) const LOAD: Command = Command {
@@ -36,11 +37,31 @@ fn acl_file(call: &Call<'_, '_>) -> Result<PathBuf, CommandError> {
     call.node.config().users.file.clone().ok_or(NO_FILE)
 }
 
+const OUTDATED_PASSWORD: CommandError = CommandError::fixed(
+    "ERR this node's requirepass is not the password that the cluster has, and loading would \
+     bring it back. Run CONFIG SET requirepass with the present password first",
+);
+
+/// Whether a change that holds on all nodes has outdated this node's `requirepass`, for example
+/// while the node was away.
+fn has_outdated_password(node: &Node, is_default_in_file: bool) -> bool {
+    let default = node.access.default_account().user();
+    node.access.followed.lock().applied.contains_key(DEFAULT_USER)
+        && default.is_enabled()
+        && match &node.config().requirepass {
+            Some(password) => !default.admits(password),
+            None => !default.needs_no_password() && !is_default_in_file,
+        }
+}
+
 fn load(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let path = acl_file(call)?;
-    shared_users::check(call.node)?;
+    shared_users::check(call)?;
     let (users, digests) = read_file(call.node, &path)
         .map_err(|error| CommandError::text(format!("ERR {}", error.replace(['\r', '\n'], " "))))?;
+    if has_outdated_password(call.node, digests.contains_key(DEFAULT_USER)) {
+        return Err(OUTDATED_PASSWORD);
+    }
     let accounts = call.node.access.all();
     let differing = accounts.iter().filter(|it| users.get(&it.name) != Some(&it.user()));
     let new = users.keys().filter(|name| call.node.access.get(name).is_none());

@@ -9,6 +9,7 @@ use headcount_acl::{DEFAULT_USER, User};
 use headcount_config::{Config, Secret, SetError, table};
 use headcount_node::Node;
 use headcount_node::clock::unix_ms;
+use headcount_resp::Words;
 use headcount_system as system;
 use std::env;
 
@@ -39,7 +40,7 @@ pub(crate) fn set(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     call.session.client.activity.end_request();
     let sets_password = node.cluster.is_some() && names_password(&pairs);
     if sets_password {
-        shared_users::check(node)?;
+        shared_users::check(call)?;
     }
     let change = |old: &Config| {
         let mut new = old.set(&pairs, local)?;
@@ -54,7 +55,17 @@ pub(crate) fn set(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         // Another node may have changed the password, so this sets it even if the directive has not
         // changed.
         node.access.set_default_password(node.config().requirepass.as_deref());
-        shared_users::note(call, |edits| _ = edits.changed.insert(DEFAULT_USER.to_vec()));
+        let directive = pairs
+            .iter()
+            .find(|(name, _)| name.eq_ignore_ascii_case(b"requirepass"))
+            .filter(|_| !call.session.forwarding.is_forwarded)
+            .map(|(name, password)| {
+                Words::new([&b"CONFIG"[..], b"SET", name, password].into_iter())
+            });
+        shared_users::note(call, |edits| {
+            edits.changed.insert(DEFAULT_USER.to_vec());
+            edits.directive = directive;
+        });
     }
     node.configure_single_server();
     // The disk thread must react to changes of `appendonly` and `save`.
