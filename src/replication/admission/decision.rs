@@ -25,6 +25,8 @@ pub(crate) enum Decision {
 pub(crate) enum OwnData {
     NoKeys,
     Keys,
+    /// The node has keys, and its group needs a majority.
+    KeysOfVoter,
 }
 
 impl Admission {
@@ -56,6 +58,13 @@ impl Admission {
             return Decision::GiveUp;
         }
         if is_of_group && self.provenance.is_kept_by(lineage) {
+            // Half of a group may lack answered writes, or may have been removed by the other half.
+            let is_away = |node: &NodeId| verdict.members.iter().all(|it| it.node != *node);
+            let away = Vec::from_iter(group.iter().copied().filter(is_away));
+            let is_removed = *objection == Some(Objection::Removed);
+            if data == OwnData::KeysOfVoter && is_removed && 2 * away.len() >= group.len() {
+                return Decision::StayOut(Standoff::Awaits(away));
+            }
             // In a ring of nodes that have each removed the next one, all would give up at once.
             let refused = self.refused.filter(|(node, at_ms)| {
                 now.mono_ms.since(*at_ms) < STANDOFF_MS && !own.view.is_member(*node)

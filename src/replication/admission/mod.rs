@@ -176,7 +176,9 @@ impl Admission {
     /// Records why this node stays out, and logs it unless it was staying out already.
     pub(crate) fn note_standoff(&mut self, standoff: Standoff, now: Now) {
         let before = self.standoff(now);
-        if before.is_none_or(|before| *before <= standoff) {
+        // A graver reason that is no longer given yields before it ends, so that no gap is shown.
+        let is_old = |(_, at_ms): &(_, MonoMs)| now.mono_ms.since(*at_ms) >= STANDOFF_MS / 2;
+        if before.is_none_or(|it| *it <= standoff) || self.standoff.as_ref().is_some_and(is_old) {
             if before != Some(&standoff) {
                 tracing::error!("{}. {}", standoff.title(), standoff.advice());
             }

@@ -83,8 +83,9 @@ impl ReplicationEngine {
                 .with(node, |it| self.membership.note_fetched(&std::mem::take(&mut it.origins)));
         }
         loop {
+            let data = (keyspace, self.leadership.needs_quorum());
             let (restart, effects) =
-                self.membership.next_restart(keyspace, (&self.peers, &self.logs), now);
+                self.membership.next_restart(data, (&self.peers, &self.logs), now);
             self.carry_out(effects);
             let Some(restart) = restart else { break };
             self.restart(keyspace, restart, now);

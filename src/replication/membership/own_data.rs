@@ -99,7 +99,7 @@ impl Membership {
     /// due.
     pub(crate) fn next_restart(
         &mut self,
-        keyspace: &Keyspace,
+        (keyspace, needs_quorum): (&Keyspace, bool),
         (peers, logs): (&PeerTable, &BatchLogs),
         now: Now,
     ) -> (Option<Restart>, Effects) {
@@ -108,8 +108,13 @@ impl Membership {
             // The node may have acted already, on the verdict of another judge.
             if self.departure.is_none()
                 && verdict.incarnation == self.settings().incarnation
-                && let restart @ Some(_) =
-                    self.follow_verdict(keyspace, &verdict, (peers, logs), &mut effects, now)
+                && let restart @ Some(_) = self.follow_verdict(
+                    (keyspace, needs_quorum),
+                    &verdict,
+                    (peers, logs),
+                    &mut effects,
+                    now,
+                )
             {
                 return (restart, effects);
             }
@@ -132,14 +137,18 @@ impl Membership {
 
     fn follow_verdict(
         &mut self,
-        keyspace: &Keyspace,
+        (keyspace, needs_quorum): (&Keyspace, bool),
         verdict: &Verdict,
         (peers, logs): (&PeerTable, &BatchLogs),
         effects: &mut Effects,
         now: Now,
     ) -> Option<Restart> {
         let has_keys = (0..keyspace.databases()).any(|db| keyspace.visible_keys(db) > 0);
-        let data = if has_keys { OwnData::Keys } else { OwnData::NoKeys };
+        let data = match (has_keys, needs_quorum) {
+            (false, _) => OwnData::NoKeys,
+            (true, false) => OwnData::Keys,
+            (true, true) => OwnData::KeysOfVoter,
+        };
         let next = now.wall_ms.get().max(verdict.latest.saturating_add(1));
         let cluster = Cluster { identity: &self.identity, view: &self.view, peers };
         let decision = self.admission.decide(cluster.reports(&logs.versions), data, verdict, now);

@@ -65,8 +65,9 @@ fn a_new_node_is_refused_if_it_has_met_removed_nodes_and_no_member() {
 fn a_reset_waits_for_the_farewell_and_ends_without_members() {
     let (mut part, around) = with_a_member();
     part.schedule_reset(true, 0, Fixture::at(0));
+    let data = (&around.keyspace, false);
     let mut restart_at =
-        |ms| part.next_restart(&around.keyspace, (&around.peers, &around.logs), Fixture::at(ms)).0;
+        |ms| part.next_restart(data, (&around.peers, &around.logs), Fixture::at(ms)).0;
     assert_eq!(restart_at(299), None);
     assert_eq!(restart_at(300), Some(Restart::FromScratch { is_reset: true }));
     part.start_from_scratch(&around.keyspace, &mut SmallRng::seed_from_u64(2), Fixture::at(300));
