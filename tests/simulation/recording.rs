@@ -83,6 +83,11 @@ fn nobody_leaves_at_the_end_of_an_interrupted_hand_over() {
 }
 
 #[test]
+fn groups_that_are_cut_apart_in_a_hand_over_write_no_false_event() {
+    explore("cut_apart_in_a_hand_over", &[SplitInHandOver]);
+}
+
+#[test]
 fn events_go_on_while_a_hand_over_waits_for_a_node() {
     explore("events_go_on", &[AwayInHandOver]);
 }
@@ -138,7 +143,7 @@ fn planted_defects_are_found() {
         (Bug::PollEndsWithoutFetch, &[CutLink], 0),
         (Bug::EventNotCheckedAgain, &[Nothing], 0),
         (Bug::RecordsMovingSlots, &[Move], 0),
-        (Bug::RecordsUndeliveredSlots, &[PauseInHandOver], 70),
+        (Bug::RecordsUndeliveredSlots, &[SplitInHandOver], 0),
         (Bug::OutboxClearedEarly, &[Move, Kill], 3),
         (Bug::SumsInNextBatch, &[Nothing], 0),
         (Bug::PeaksShareField, &[IsolateAtPeak], 3),

@@ -453,10 +453,11 @@ impl Moves {
         facts: &impl MoveFacts,
         now: Now,
     ) -> Option<MoveEffect> {
-        let need = if needs_quorum {
-            Need::Release
-        } else {
-            Need::Copy { is_done: !self.is_copying(facts) }
+        let is_source = |node| facts.is_up(node) && !facts.has_compared(node, MonoMs::ZERO);
+        let need = match (self.is_copying(facts) && facts.others().any(is_source), needs_quorum) {
+            (true, _) => Need::Copy,
+            (false, true) => Need::Release,
+            (false, false) => Need::Nothing,
         };
         let one_way = self.one_way.as_mut()?;
         let (before, effect) =

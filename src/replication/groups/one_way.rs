@@ -45,10 +45,11 @@ impl SlotCopy {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Need {
     Release,
-    /// Without a quorum, only a node that has started during the hand-over has to fetch anything.
-    Copy {
-        is_done: bool,
-    },
+    /// The group needs no quorum, and so no release.
+    Nothing,
+    /// The node has started during the hand-over, and is copying the keys from a connected peer.
+    /// That wait has no limit, because the node would answer with a part of the keys.
+    Copy,
 }
 
 /// What a node knows of the current hand-over.
@@ -102,7 +103,7 @@ impl OneWayHandOver {
         });
         self.fetched.extend(fetched.map(|(node, _)| slot_map.group_of(*node).to_owned()));
         // A node of this group sends a release only when it has fetched from all old groups.
-        let has_all = need == Need::Copy { is_done: true }
+        let has_all = need == Need::Nothing
             || self.fetched.contains(&settings.group)
             || slot_map
                 .hand_overs()
@@ -116,12 +117,12 @@ impl OneWayHandOver {
         self.stage = match self.stage {
             OneWayStage::Settling if !is_settled => OneWayStage::Settling,
             _ if has_all => OneWayStage::Fetched,
+            OneWayStage::Settling | OneWayStage::Fetching if need == Need::Copy => {
+                OneWayStage::Fetching
+            }
             _ if waited_ms >= settings.node_timeout_ms * SETTLING_TIMEOUTS => OneWayStage::Overdue,
             OneWayStage::Unreleased => OneWayStage::Unreleased,
-            _ if need == Need::Release
-                && self.releases.is_empty()
-                && waited_ms >= settings.silent_ms() =>
-            {
+            _ if self.releases.is_empty() && waited_ms >= settings.silent_ms() => {
                 OneWayStage::Unreleased
             }
             _ => OneWayStage::Fetching,

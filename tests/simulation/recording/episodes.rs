@@ -31,6 +31,8 @@ pub enum Trouble {
     Pause,
     /// A node of the second group is paused while slots are handed over to it.
     PauseInHandOver,
+    /// The groups are cut apart as soon as a node of the second one has heard of a hand-over.
+    SplitInHandOver,
     /// A node of the first group dies in a hand-over, and is down for longer than events may wait.
     AwayInHandOver,
     Clock,
@@ -56,9 +58,13 @@ struct Run {
 pub fn play(seed: u64, troubles: &[Trouble]) -> Result<Usage, String> {
     fix_hash_seed();
     let mut random = Random::new(seed, 48);
-    let has_groups = troubles
-        .iter()
-        .any(|it| matches!(it, Trouble::Move | Trouble::PauseInHandOver | Trouble::AwayInHandOver));
+    let moves = [
+        Trouble::Move,
+        Trouble::PauseInHandOver,
+        Trouble::SplitInHandOver,
+        Trouble::AwayInHandOver,
+    ];
+    let has_groups = troubles.iter().any(|it| moves.contains(it));
     let setting = setting(seed, &mut random, has_groups);
     let (plan, mut config) = (Plan { seed, setting, steps: Vec::new() }, Config::default());
     config.apply("events-prefix", &["room:"]).expect("a prefix");
@@ -121,7 +127,7 @@ impl Run {
         let recorder = (0..nodes).map(|it| (any + it) % nodes).find(|it| self.status(*it).0);
         let node = recorder.filter(|_| self.random.chance(750)).unwrap_or(any);
         let node = match trouble {
-            Trouble::PauseInHandOver => 3,
+            Trouble::PauseInHandOver | Trouble::SplitInHandOver => 3,
             Trouble::AwayInHandOver => 2,
             _ => node,
         };
@@ -133,7 +139,9 @@ impl Run {
                 Trouble::PauseInHandOver => {
                     self.await_hand_over(node).map(|()| self.random.below(2_000))?
                 }
-                Trouble::AwayInHandOver => self.await_hand_over(node).map(|()| 0)?,
+                Trouble::AwayInHandOver | Trouble::SplitInHandOver => {
+                    self.await_hand_over(node).map(|()| 0)?
+                }
                 _ => self.random.below(4_000),
             };
             self.pass(wait_ms)?;
@@ -204,6 +212,7 @@ impl Run {
         let (first, last) = match trouble {
             Trouble::Nothing | Trouble::Move => (vec![], None),
             Trouble::Isolate | Trouble::IsolateAtPeak => (vec![split], None),
+            Trouble::SplitInHandOver => (vec![Fault::Split { side: 0b11000 }], None),
             Trouble::AwayInHandOver => {
                 self.world.fault(Fault::Kill { node })?;
                 self.pass(4_000)?;
