@@ -270,6 +270,10 @@ fn with_a_removed_group() -> Cluster {
     groups::give(&cluster, (0, 16_383), 1);
     eventually("the old group has dropped its keys", || groups::keys(&cluster, 0) == 0);
     cluster.between(&[0], &[1, 2], Way::Reset);
+    // A node that still heard of the first removal would be a member with a copy of the key.
+    eventually("the links are down", || {
+        cluster.peers(0).iter().all(|it| it.contains(",link=down,"))
+    });
     tell(&mut cluster.connect(0), &["CLUSTER FORGET 2", "CLUSTER FORGET 3"]);
     cluster.heal();
     for node in [1, 2] {
