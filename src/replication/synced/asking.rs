@@ -114,7 +114,8 @@ impl Synced {
             }
             writer => !facts.view.is_member(writer),
         };
-        answer.may.retain(|batch_log, _| is_needed(batch_log));
+        let needs_all = self.calls.needs_all_writers();
+        answer.may.retain(|batch_log, _| needs_all || is_needed(batch_log));
         let round_ms = if !facts.has_data_of(peer) {
             Some(now.mono_ms)
         } else if is_first && !facts.view.is_in_my_group(node) {

@@ -12,6 +12,8 @@ pub struct SyncedCalls {
     last: AtomicU64,
     /// Number of calls that have not ended.
     open: AtomicU64,
+    /// Number of those that [need all writers](SyncedCalls::begin_for_all_writers).
+    open_for_all_writers: AtomicU64,
     /// The calls up to this one may run.
     passed: AtomicU64,
     /// The calls up to this one were considered at the last tick.
@@ -50,13 +52,28 @@ pub enum Lack {
 pub struct SyncedCall {
     calls: Arc<SyncedCalls>,
     number: u64,
+    needs_all_writers: bool,
 }
 
 impl SyncedCalls {
     /// Begins a call. The caller has to make a tick due.
     pub fn begin(self: &Arc<Self>) -> SyncedCall {
         self.open.fetch_add(1, SeqCst);
-        SyncedCall { calls: self.clone(), number: self.last.fetch_add(1, SeqCst) + 1 }
+        let number = self.last.fetch_add(1, SeqCst) + 1;
+        SyncedCall { calls: self.clone(), number, needs_all_writers: false }
+    }
+
+    /// Begins a call that fetches all that a peer has, and not only that peer's own writes. A call
+    /// that does not wait for every member needs that.
+    pub fn begin_for_all_writers(self: &Arc<Self>) -> SyncedCall {
+        self.open_for_all_writers.fetch_add(1, SeqCst);
+        let mut call = self.begin();
+        call.needs_all_writers = true;
+        call
+    }
+
+    pub(crate) fn needs_all_writers(&self) -> bool {
+        self.open_for_all_writers.load(SeqCst) > 0
     }
 
     /// The number of the last call, if any call waits.
@@ -96,6 +113,7 @@ impl SyncedCall {
 impl Drop for SyncedCall {
     fn drop(&mut self) {
         self.calls.open.fetch_sub(1, SeqCst);
+        self.calls.open_for_all_writers.fetch_sub(u64::from(self.needs_all_writers), SeqCst);
     }
 }
 

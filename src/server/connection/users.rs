@@ -8,8 +8,8 @@ use headcount_node::clients::flag;
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// How long a command waits for a majority's changes before it is refused.
-const FETCHING: Duration = Duration::from_secs(2);
+/// How long a command waits for a majority, before its change and after it.
+const MAJORITY_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Connection<'_> {
     /// Shares what the batch has done to users, and fetches what its next command needs. If no
@@ -25,7 +25,7 @@ impl Connection<'_> {
         }
         if wants_latest {
             let voters = cluster.status_without_keys().roster.voters;
-            let fetched = timeout(FETCHING, cluster.synced_with_majority(&voters));
+            let fetched = timeout(MAJORITY_TIMEOUT, cluster.synced_with_majority(&voters));
             let has_latest = self.wait_for(flag::AWAITS_REPLY, fetched).await?.is_ok();
             self.session.forwarding.has_latest_users = Some(has_latest);
         }
@@ -42,11 +42,13 @@ impl Connection<'_> {
         self.session.drains.wrote = drain;
         self.await_drain(drain, |_| has_changes).await?;
         let voters = cluster.status_without_keys().roster.voters;
-        let lacking = voters.iter().filter(|voter| cluster.progress.lacks(**voter, drain)).count();
+        // A voter that has just reconnected may not count as online yet.
+        let stored = timeout(MAJORITY_TIMEOUT, cluster.stored_by_majority(drain, &voters));
+        let is_stored = !has_changes || self.finish(flag::AWAITS_REPLY, stored).await?.is_ok();
         if let Some(request) = directive {
             cluster.list_all_members();
             self.ask_nodes(&request, |other| other != node.keyspace.me().node_id()).await?;
         }
-        Ok(!has_changes || lacking == 0 || 2 * lacking < voters.len())
+        Ok(is_stored)
     }
 }

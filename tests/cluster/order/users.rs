@@ -1,6 +1,7 @@
 //! A change of users or passwords holds on all nodes.
 
 use std::fs;
+use std::time::{Duration, Instant};
 
 use headcount_client::Client;
 use tempfile::TempDir;
@@ -134,4 +135,21 @@ fn no_node_keeps_a_revoked_requirepass() {
     for node in 0..3 {
         assert_eq!(call(&mut cluster.server(node).connect_early(), "AUTH new"), "OK");
     }
+}
+
+/// The returning node can get the revocation only from a node that has not written it.
+#[test]
+fn a_node_that_returns_does_not_bring_a_revoked_password_back() {
+    let mut cluster = start_with_files(&TempDir::new().expect("a folder"));
+    let returning = &mut cluster.server(2).connect();
+    cut_off(&cluster, 2);
+    assert_eq!(call(&mut cluster.server(0).connect(), "ACL SETUSER bob >new <old"), "OK");
+    cluster.kill(0);
+    cluster.heal();
+    let end = Instant::now() + Duration::from_secs(60);
+    // A pause between the attempts would let the node catch up by itself.
+    while call(returning, "ACL SETUSER bob +get") != "OK" {
+        assert!(Instant::now() < end, "the node takes no change");
+    }
+    assert_eq!(["bob old", "bob new"].map(|it| nodes_that_admit(&cluster, it)), [0, 2]);
 }
