@@ -29,6 +29,7 @@ pub(super) const REPEATS: &[u8] = b"\0tokens of users\0\0tokens of users\0repeat
 /// reserved in the same way. Stored data of 0.5.0 may have further such sets, which expire unread.
 pub(super) const INTERNAL: &[u8] = b"\0tokens of users\0\0tokens of users\0archive";
 /// The sets with that prefix that have the changes of users, and the gaps in the decisions of ONCE.
+/// Backups do have the gaps.
 pub(super) const USER_CHANGES: &[u8] = b"\0tokens of users\0\0tokens of users\0archive of users";
 pub(super) const UNFETCHED: &[u8] = b"\0tokens of users\0\0tokens of users\0archive of tenures";
 /// The set in [`TOKENS`] that says up to when histories were trimmed, which is reserved too.

@@ -171,7 +171,7 @@ fn read_page(
     for _ in 0..PAGE_STEPS {
         let stepped = reader.step(&call.node.keyspace, |db, name, state| {
             let payload = match db {
-                TOKENS if !once_tokens::is_of_once(db, name) => return,
+                TOKENS if !once_tokens::is_backed_up(name) => return,
                 TOKENS if state.generations().iter().all(is_remote) => return,
                 // Tokens are merged without their origin.
                 TOKENS => Payload { state, ..Payload::default() }.encode(),

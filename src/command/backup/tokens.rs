@@ -51,7 +51,7 @@ fn dump(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         reply_page(b"0", &[], &mut call.reply);
         return Ok(());
     }
-    let is_wanted = &mut |name: &[u8], _| once_tokens::is_of_once(TOKENS, name);
+    let is_wanted = &mut |name: &[u8], _| once_tokens::is_backed_up(name);
     let page = keyspace
         .open(Scope::Scan, Mode::Shared, now_ms)
         .listing()
@@ -99,9 +99,9 @@ fn checked(call: &Call<'_, '_>, name: &[u8], payload: &[u8]) -> Result<Payload, 
         _ => BAD_PAYLOAD,
     })?;
     let kind = payload.state.kind(call.now_ms());
-    let is_of_once = once_tokens::is_of_once(TOKENS, name)
+    let is_valid = once_tokens::is_backed_up(name)
         && matches!(kind, None | Some(Kind::String | Kind::Hash | Kind::Set));
-    if !is_of_once {
+    if !is_valid {
         return Err(BAD_PAYLOAD);
     }
     check_not_ahead(call, &payload)?;

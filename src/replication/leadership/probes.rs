@@ -71,8 +71,11 @@ impl Leadership {
         let Some(tenure) = &self.quorum.tenure else { return };
         let others = Vec::from_iter(facts.group().map(|(node, _)| node));
         let kept_ms = self.settings.retention_ms.max(GAPS_KEPT_MIN_MS);
+        // Decisions from before the group's oldest member can only come from a backup.
+        let group = facts.view.members().filter(|it| facts.view.is_in_my_group(it.node));
+        let founded = Stamp::at_ms(group.map(|it| it.incarnation).min().unwrap_or_default());
         let gaps = keyspace.unfetched_decisions();
-        gaps.begin_tenure(&others, tenure.first_stamp, kept_ms, now.wall_ms.get());
+        gaps.begin_tenure(&others, founded..tenure.first_stamp, kept_ms, now.wall_ms.get());
     }
 
     /// Prepares a tenure that has just been established. Its first replies wait for all nodes that

@@ -10,7 +10,9 @@
 //! In a cluster, the token's hash also has notes of the increments that each replica has applied
 //! under the token (`count_note.rs`). No user name can collide with their field names.
 
-use crate::key::{INTERNAL, KeyRef, OF_USERS, REPEATS, TOKENS, TRIM_HORIZONS, may_have_tokens};
+use crate::key::{
+    INTERNAL, KeyRef, OF_USERS, REPEATS, TOKENS, TRIM_HORIZONS, UNFETCHED, may_have_tokens,
+};
 use headcount_base::hash::{TOKEN_PAGES, hash_name};
 
 /// Whether a token must be refused, because its name could collide with another token's hash, or
@@ -57,10 +59,15 @@ pub fn is_of_once(db: u16, name: &[u8]) -> bool {
     may_have_tokens(db, name) && !name.starts_with(INTERNAL)
 }
 
-/// Whether a key of ONCE has tokens, and not the trim horizons of histories, which backups keep
-/// with them.
+/// Whether backups have this key of the database of tokens. They have the gaps of O7, because a
+/// retry after a restore would otherwise get an unconfirmed reply.
+pub fn is_backed_up(name: &[u8]) -> bool {
+    is_of_once(TOKENS, name) || name == UNFETCHED
+}
+
+/// Whether such a key has tokens, and neither those gaps nor the trim horizons of histories.
 pub fn has_tokens(name: &[u8]) -> bool {
-    name != TRIM_HORIZONS
+    name != TRIM_HORIZONS && name != UNFETCHED
 }
 
 /// The key of the set of duplicate increments.

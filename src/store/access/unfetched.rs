@@ -10,6 +10,7 @@ use crate::scope::Mode;
 use crate::table::Keyspace;
 use headcount_base::{NodeId, Stamp};
 use headcount_crdt::MemberDeadline;
+use std::ops::Range;
 
 #[derive(Clone, Copy)]
 pub struct UnfetchedDecisions<'k> {
@@ -17,19 +18,19 @@ pub struct UnfetchedDecisions<'k> {
 }
 
 impl UnfetchedDecisions<'_> {
-    /// Records that a tenure begins at `first_stamp` without any further decisions of these nodes.
-    /// The gaps are kept for `kept_ms`. The caller blocks scripts.
-    pub fn begin_tenure(self, nodes: &[NodeId], first_stamp: Stamp, kept_ms: u64, now_ms: u64) {
+    /// Records that a new primary lacks any further decisions that these nodes have made `during`
+    /// the time before its tenure. The gaps are kept for `kept_ms`. The caller blocks scripts.
+    pub fn begin_tenure(self, nodes: &[NodeId], during: Range<Stamp>, kept_ms: u64, now_ms: u64) {
         let (set, known) = (KeyRef::new(TOKENS, UNFETCHED), self.keyspace.once.unfetched.members());
         let deadline = MemberDeadline::Set(Some(now_ms.saturating_add(kept_ms)));
         for node in nodes {
-            let last = self.keyspace.once.last_decision_of(node.get());
+            let last = self.keyspace.once.last_decision_of(node.get()).max(during.start);
             let start = [&node.get().to_be_bytes()[..], &last.0.to_be_bytes()].concat();
             let mut keys = self.keyspace.open_while_blocked(&[set], Mode::Exclusive, now_ms);
             _ = keys.edit_set(set, Missing::Create, |all| {
                 // The new gap includes the earlier ones with the same start.
                 known.iter().filter(|it| it.starts_with(&start)).for_each(|it| _ = all.remove(it));
-                all.insert(&[&start[..], &first_stamp.0.to_be_bytes()].concat(), deadline)
+                all.insert(&[&start[..], &during.end.0.to_be_bytes()].concat(), deadline)
             });
         }
     }

@@ -19,7 +19,7 @@ pub fn try_run(server: &Server, words: &[&str], input: Stdio, out: Stdio) -> Out
     command.output().expect("the program to run")
 }
 
-fn run(server: &Server, subcommand: &str, input: Stdio, out: Stdio) {
+pub fn run(server: &Server, subcommand: &str, input: Stdio, out: Stdio) {
     let output = try_run(server, &[subcommand], input, out);
     let texts = [&output.stdout[..], &output.stderr].map(String::from_utf8_lossy);
     assert!(output.status.success(), "{subcommand}: {}", texts.concat());
