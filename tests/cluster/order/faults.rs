@@ -1,5 +1,7 @@
 //! In a partition every node goes on counting, reading and updating. Only the majority decides.
 
+use std::sync::atomic::Ordering::SeqCst;
+use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::thread::sleep;
 use std::time::Duration;
 
@@ -125,4 +127,41 @@ fn a_set_that_a_follower_has_run_itself_does_not_undo_a_later_logout() {
     sleep(delay);
     cluster.heal().converge();
     assert_eq!(call(primary, "GET session"), "(nil)");
+}
+
+/// The cut finds the logins at all stages: on their way, executed, and confirmed.
+#[test]
+fn a_logout_holds_although_its_login_has_also_run_on_a_primary_that_is_cut_off() {
+    let cluster = start(3, &["--cluster-node-timeout", "4000"]);
+    let (logouts, is_over) = (AtomicUsize::new(0), AtomicBool::new(false));
+    let visit = |user: usize| {
+        let (client, mut ended) = (&mut cluster.server(1 + user % 2).connect(), Vec::new());
+        for key in (0..).map(|visit| format!("session:{user}:{visit}")) {
+            if is_over.load(SeqCst) || call(client, &format!("SET {key} ann")) != "OK" {
+                break;
+            }
+            if call(client, &format!("DEL {key}")) != "(integer) 1" {
+                break;
+            }
+            ended.push(key);
+            logouts.fetch_add(1, SeqCst);
+        }
+        ended
+    };
+    let ended: Vec<String> = std::thread::scope(|scope| {
+        let users = Vec::from_iter((0..24).map(|user| scope.spawn(move || visit(user))));
+        eventually("users log out", || logouts.load(SeqCst) > 100);
+        cluster.between(&[0], &[1, 2], Way::Silent);
+        sleep(Duration::from_secs(1));
+        is_over.store(true, SeqCst);
+        users.into_iter().flat_map(|user| user.join().expect("a user")).collect()
+    });
+    eventually("another node is the primary", || {
+        [1, 2].iter().any(|node| cluster.server(*node).info("is_primary").as_deref() == Some("1"))
+    });
+    await_online(cluster.heal());
+    cluster.converge();
+    let client = &mut cluster.server(0).connect();
+    let back = ended.iter().filter(|key| call(client, &format!("GET {key}")) != "(nil)");
+    assert_eq!(Vec::from_iter(back), Vec::<&String>::new());
 }
