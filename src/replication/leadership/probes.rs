@@ -17,7 +17,7 @@ use crate::peers::PeerEffect;
 use crate::quorum::{ProbeFacts, Quorum, Tenure};
 use crate::roster::RosterEntry;
 use crate::wire::{Condition, LeaseRequest, Packet, QuorumMessage, VersionVector};
-use headcount_base::{MonoMs, NodeId, Stamp, UnixMs, is_planted};
+use headcount_base::{NodeId, Stamp, UnixMs, is_planted};
 use headcount_store::{Keyspace, ServedTenure};
 
 /// The time in a new stamp stays this far below the confirmed ceiling, even if the wall clock gets
@@ -113,9 +113,8 @@ impl Leadership {
         let requested_ms = (has_leases && has_writes).then_some(request.sent_ms);
         // A confirmation is not late because this node was too busy to read it.
         let stalled_ms = facts.ticks.woke_ms().max(self.review.script_ms);
-        let heartbeat_ms = facts.settings().heartbeat_ms();
-        let is_late = |sent_ms: MonoMs| now.mono_ms.since(sent_ms.max(stalled_ms)) >= heartbeat_ms;
-        if tenure.leases.note_confirmation((node, drain), requested_ms, is_late, now.mono_ms) {
+        let patience = (facts.settings().heartbeat_ms(), stalled_ms);
+        if tenure.leases.note_confirmation((node, drain), requested_ms, patience, now.mono_ms) {
             tenure.probe_now();
         }
     }

@@ -4,9 +4,10 @@
 //! confirmations until that lease has ended, so the follower has every write that was answered.
 //! Such a follower is *in step*.
 //!
-//! The lease counts from the moment at which the follower has sent a confirmation, by its own
-//! clock. The primary counts from the later moment at which it grants the lease in a probe. So the
-//! lease ends first on the follower, whatever the two clocks show.
+//! A lease counts from the sending of a probe that the follower has confirmed in time. So a probe
+//! that it does not confirm holds replies up for no longer than one lease. The follower's clock is
+//! only known from its confirmation, which was sent before it arrived. So the lease ends first on
+//! the follower, whatever the two clocks show.
 
 use headcount_base::{MonoMs, NodeId, is_planted};
 use std::collections::BTreeMap;
@@ -27,10 +28,10 @@ struct ReadLease {
     confirmed: u64,
     /// The drain of a probe that the follower has yet to confirm, and when that probe was sent.
     timed: Option<(u64, MonoMs)>,
-    /// Whether the follower has confirmed the last timed probe in time.
-    is_quick: bool,
-    /// The follower's time in its last confirmation, if the next probe grants a lease from then.
-    requested_ms: Option<u64>,
+    /// When the last timed probe was sent, if the follower has confirmed it in time.
+    quick_ms: Option<MonoMs>,
+    /// The start of the lease that the next probe grants, by this clock and by the follower's.
+    requested_ms: Option<(MonoMs, u64)>,
 }
 
 impl ReadLease {
@@ -63,25 +64,30 @@ impl ReadLeases {
         awaited.map(|it| it.confirmed).min().unwrap_or(u64::MAX)
     }
 
-    /// Records that a follower has confirmed a drain. `requested_ms` is the follower's time in that
-    /// confirmation, or `None` if it may not have a lease. `is_late` tells from the time at which a
-    /// probe was sent whether its confirmation is overdue.
+    /// Records that a follower has confirmed a drain. `its_ms` is the follower's time in that
+    /// confirmation, or `None` if it may not have a lease. A confirmation is overdue `patience_ms`
+    /// after its probe, not counting the time until `stalled_ms`, in which this node was too busy.
     ///
     /// Returns true if the follower has just caught up, so that a probe should grant it a lease.
     pub(crate) fn note_confirmation(
         &mut self,
         (node, drain): (NodeId, u64),
-        requested_ms: Option<u64>,
-        is_late: impl Fn(MonoMs) -> bool,
+        its_ms: Option<u64>,
+        (patience_ms, stalled_ms): (u64, MonoMs),
         now_ms: MonoMs,
     ) -> bool {
         let lease = self.of_nodes.entry(node).or_default();
+        let if_recent = |sent_ms: MonoMs| {
+            Some(sent_ms.max(stalled_ms).min(now_ms)).filter(|it| now_ms.since(*it) < patience_ms)
+        };
         lease.confirmed = lease.confirmed.max(drain);
         if let Some((_, sent_ms)) = lease.timed.take_if(|(timed, _)| *timed <= drain) {
-            lease.is_quick = !is_late(sent_ms);
+            lease.quick_ms = if_recent(sent_ms);
         }
-        let keeps_up = lease.is_quick && lease.timed.is_none_or(|(_, sent_ms)| !is_late(sent_ms));
-        lease.requested_ms = requested_ms.filter(|_| keeps_up);
+        let keeps_up = lease.timed.is_none_or(|(_, sent_ms)| if_recent(sent_ms).is_some());
+        let start = lease.quick_ms.filter(|_| keeps_up).zip(its_ms);
+        lease.requested_ms = start
+            .map(|(start_ms, its_ms)| (start_ms, its_ms.saturating_sub(now_ms.since(start_ms))));
         lease.requested_ms.is_some() && !(lease.is_granted && lease.is_awaited(now_ms))
     }
 
@@ -95,9 +101,10 @@ impl ReadLeases {
     ) -> Option<u64> {
         let lease = self.of_nodes.entry(node).or_default();
         lease.timed.get_or_insert((drain, now_ms));
-        let from_ms = lease.requested_ms.take()?;
-        (lease.awaited_until_ms, lease.is_granted) = (now_ms + lease_ms, true);
-        Some(from_ms.saturating_add(lease_ms))
+        let (start_ms, its_start_ms) = lease.requested_ms.take()?;
+        lease.awaited_until_ms = lease.awaited_until_ms.max(start_ms + lease_ms);
+        lease.is_granted = true;
+        Some(its_start_ms.saturating_add(lease_ms))
     }
 }
 
@@ -116,8 +123,8 @@ mod tests {
     ) -> Option<u64> {
         let granted = leases.grant((NODE, drain), 1_500, MonoMs::new(sent_ms));
         let now_ms = MonoMs::new(confirmed_ms);
-        let is_late = |sent_ms| now_ms.since(sent_ms) >= 500;
-        leases.note_confirmation((NODE, drain), Some(confirmed_ms + 7_000), is_late, now_ms);
+        let patience = (500, MonoMs::ZERO);
+        leases.note_confirmation((NODE, drain), Some(confirmed_ms + 7_000), patience, now_ms);
         granted
     }
 
@@ -126,10 +133,10 @@ mod tests {
         let mut leases = ReadLeases::default();
         assert_eq!(exchange(&mut leases, 1, 0, 10), None);
         assert_eq!(leases.shown(MonoMs::new(10)), u64::MAX);
-        assert_eq!(exchange(&mut leases, 2, 20, 30), Some(8_510));
-        assert_eq!(leases.grant((NODE, 3), 1_500, MonoMs::new(40)), Some(8_530));
+        assert_eq!(exchange(&mut leases, 2, 20, 30), Some(8_500));
+        assert_eq!(leases.grant((NODE, 3), 1_500, MonoMs::new(40)), Some(8_520));
         assert_eq!(leases.grant((NODE, 4), 1_500, MonoMs::new(50)), None);
-        assert_eq!([1_539, 1_540].map(|ms| leases.shown(MonoMs::new(ms))), [2, u64::MAX]);
+        assert_eq!([1_519, 1_520].map(|ms| leases.shown(MonoMs::new(ms))), [2, u64::MAX]);
     }
 
     #[test]
