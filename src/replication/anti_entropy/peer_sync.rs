@@ -60,8 +60,7 @@ pub(crate) struct PeerSync {
     gap_keys: BTreeSet<NamedKey>,
     /// The keys in the open request by name, in the order of the request; empty if none is open.
     requested: Vec<NamedKey>,
-    /// The peer's batch that directly follows those which this node holds, if it lacks only the
-    /// keys that are queued or requested.
+    /// The peer's batch up to which this node lacks only the keys that are queued or requested.
     incomplete: Option<(Replica, u64)>,
 }
 
@@ -207,24 +206,25 @@ impl PeerSync {
         questions.unwrap_or_default()
     }
 
-    /// Records that a batch has arrived in its order, and that only causal gaps keep this node from
-    /// holding it.
-    pub(crate) fn note_incomplete(&mut self, batch_log: Replica, seq: u64) {
-        self.incomplete = Some((batch_log, seq));
+    /// Records that a batch is merged. `is_first_gap` says that only its causal gaps keep this node
+    /// from holding it. The batches that directly follow such a batch may have further gaps.
+    pub(crate) fn note_batch(&mut self, (batch_log, seq): (Replica, u64), is_first_gap: bool) {
+        if is_first_gap || self.incomplete.is_some_and(|it| it == (batch_log, seq.wrapping_sub(1)))
+        {
+            self.incomplete = Some((batch_log, seq));
+        }
     }
 
-    /// Returns that batch once the requests by name have closed all its gaps. Waiting for the round
-    /// instead would hold up a primary's replies for several round trips.
+    /// Returns the last of those batches once the requests by name have closed all gaps. Waiting
+    /// for the round would hold up a primary's replies for several round trips.
     pub(crate) fn take_completed(&mut self) -> Option<(Replica, u64)> {
         if self.is_fetching() { None } else { self.incomplete.take() }
     }
 
     /// Records that the states of an answer are merged.
     pub(crate) fn merged(&mut self, head: &StatesHead, now: Now) {
-        match head.of {
-            AnswerKind::Named { answered } => self.end_request(answered),
-            // The states of a round may be older than the incomplete batch.
-            _ => self.incomplete = None,
+        if let AnswerKind::Named { answered } = head.of {
+            self.end_request(answered);
         }
         let client = self.client.as_mut().filter(|client| client.round == head.round);
         client.into_iter().for_each(|client| client.stepped_ms = now.mono_ms);
@@ -306,9 +306,10 @@ impl PeerSync {
         self.server = SyncServer::default();
     }
 
-    /// Records that whole states of these keys have arrived, which closes their causal gaps.
+    /// Records that whole states of these keys have arrived, which closes their causal gaps. The
+    /// keys of an incomplete batch stay queued, because the states may be older than that batch.
     pub(crate) fn pulled<'a>(&mut self, keys: impl Iterator<Item = (u16, &'a [u8])>) {
-        if !self.gap_keys.is_empty() {
+        if !self.gap_keys.is_empty() && self.incomplete.is_none() {
             keys.for_each(|(db, name)| {
                 self.gap_keys.remove(&(db, name.to_vec()));
             });
@@ -316,10 +317,11 @@ impl PeerSync {
     }
 
     /// Requests the whole states of the next queued keys, up to a limit. Returns `None` if there
-    /// are none, a request is open, or a round is under way that may bring them anyway.
+    /// are none, a request is open, or a round is under way that may bring them anyway. The keys of
+    /// an incomplete batch wait for no round.
     pub(crate) fn request_gap_keys(&mut self) -> Option<EncodedFrame> {
         let awaits_round = self.is_pulling() || self.is_suspended() || !self.large.is_empty();
-        if awaits_round { None } else { self.request_by_name() }
+        if awaits_round && self.incomplete.is_none() { None } else { self.request_by_name() }
     }
 
     fn request_by_name(&mut self) -> Option<EncodedFrame> {

@@ -217,9 +217,8 @@ impl ReplicationEngine {
                 && !self.membership.settings().survives;
             self.ticks.wake_by(peer.ack_batch(is_light && !needs_report, needs_report, now));
             peer.sync.fetch(merged.gap_keys.into_iter());
-            if merged.has_gap && self.logs.versions.held(sender) + 1 == head.seq {
-                peer.sync.note_incomplete(sender, head.seq);
-            }
+            let is_first_gap = merged.has_gap && self.logs.versions.held(sender) + 1 == head.seq;
+            peer.sync.note_batch((sender, head.seq), is_first_gap);
             peer.note_data(now);
             if is_missing {
                 peer.sync.note_gap(sender, head.seq);
