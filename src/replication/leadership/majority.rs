@@ -174,6 +174,7 @@ impl Leadership {
     fn change_voters(&mut self, peers: &[&RosterEntry], facts: Facts) {
         let me = facts.settings().node;
         let Some(tenure) = &mut self.quorum.tenure else { return };
+        peers.iter().filter(|it| !it.is_alive()).for_each(|it| tenure.drop_lost(it.node));
         let is_dropped =
             |it: &RosterEntry| it.is_leaving() || peers.len() == 1 && it.service == Service::Ending;
         let peers = &Vec::from_iter(peers.iter().copied().filter(|it| !is_dropped(it)));

@@ -270,6 +270,14 @@ impl Tenure {
             && !self.is_majority(|node, it| self.counts(it) && can_confirm(node) && !it.is_stopping)
     }
 
+    /// Drops the vote of a node whose process has ended, unless that node is a voter. Its next
+    /// process must not become a voter by that vote, because a new vote does not count at once.
+    pub(crate) fn drop_lost(&mut self, node: NodeId) {
+        if !self.majorities.0.iter().any(|voters| voters.contains(&node)) {
+            self.supporters.remove(&node);
+        }
+    }
+
     /// Drops the votes of the nodes that are about to end, and returns them by node.
     pub(crate) fn drop_stopping(&mut self) -> Vec<(NodeId, u64)> {
         let stopping = self.supporters.iter().filter(|(_, it)| it.is_stopping);
