@@ -7,7 +7,7 @@ use headcount_crdt::ScanBudget;
 /// Bounds of the interval of heartbeats. A peer closes a connection after 1.5 s of silence at the
 /// earliest.
 const HEARTBEAT_MS_MIN: u64 = 200;
-const HEARTBEAT_MS_MAX: u64 = 500;
+pub(crate) const HEARTBEAT_MS_MAX: u64 = 500;
 
 /// Minimum time of silence, several heartbeats long, after which a connection is closed. If a third
 /// of `cluster-node-timeout` is longer, that applies.

@@ -39,3 +39,25 @@ fn counts_and_decisions_stay_right_whatever_fails() {
 fn a_causal_gap_holds_decisions_up_for_one_round_trip() {
     Profile::OneFault.check_seeds([2056].into_iter());
 }
+
+/// The follower's round trip is just short enough for it to get read leases.
+#[test]
+fn a_follower_that_is_almost_too_slow_holds_updates_up_for_two_seconds_at_most() {
+    Profile::OneFault.check_seeds([3_100_029, 3_100_402, 3_100_481].into_iter());
+}
+
+/// The follower freezes between a SET and its reply, and the client then counts.
+#[test]
+fn a_connection_sees_its_own_writes_after_its_node_has_been_frozen() {
+    Profile::OneFault.check_seeds([3_100_148, 3_100_209, 3_101_672].into_iter());
+}
+
+#[test]
+fn several_causal_gaps_in_a_row_need_no_round() {
+    Profile::OneFault.check_seeds([3_101_509].into_iter());
+}
+
+#[test]
+fn the_return_of_a_node_of_a_pair_ends_no_tenure() {
+    Profile::Pair.check_seeds([3_101_259].into_iter());
+}

@@ -9,6 +9,7 @@ pub use standoff::Standoff;
 
 use super::groups::SlotMap;
 use super::roster::Roster;
+use super::settings::HEARTBEAT_MS_MAX;
 use super::wire::{ClientAddress, Place, Service};
 use headcount_base::decimal::Decimal;
 use headcount_base::{NodeId, UnixMs};
@@ -84,6 +85,11 @@ impl PeerStatus {
     /// connections long before the failure detector declares it down.
     pub fn is_reached(&self) -> bool {
         self.health == Health::Alive && self.in_up() && self.out_up()
+    }
+
+    /// Whether the peer has missed several heartbeats, for example because it is frozen.
+    pub fn is_silent(&self) -> bool {
+        self.last_contact_ms.is_none_or(|age_ms| age_ms >= 3 * HEARTBEAT_MS_MAX)
     }
 }
 

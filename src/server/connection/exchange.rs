@@ -8,9 +8,9 @@ use headcount_base::{MonoMs, NodeId};
 use headcount_command::request::forwarding::{Holder, Part};
 use headcount_command::request::merge::NOTHING_DONE;
 use headcount_node::clients::flag;
-use headcount_node::{Listing, Preference, Presence, Unblock};
-use headcount_replication::Owners;
+use headcount_node::{Cluster, Listing, Preference, Presence, Unblock};
 use headcount_replication::forwarding::{Retries, TargetSearch, pause_before_hop_ms};
+use headcount_replication::{Owners, PeerStatus};
 use headcount_resp::{ErrorCode, Protocol};
 use std::future::poll_fn;
 use std::rc::Rc;
@@ -164,7 +164,13 @@ impl Connection<'_> {
             if let Some(drain) = self.drain_needed_by(part) {
                 self.await_drain(drain, |node| Some(node) == link.target && link.is_open()).await?;
             }
-            if link.is_open() {
+            // The wait has also ended if the target has gone offline, without those writes.
+            let is_online = |(cluster, target): (&Cluster, NodeId)| {
+                cluster.directory.read(|listings| listings.online(target).is_some())
+            };
+            if link.is_open()
+                && shared.node.cluster.as_deref().zip(link.target).is_none_or(is_online)
+            {
                 return Ok(Ok(self.channel_on(&link)));
             }
         }
@@ -196,11 +202,22 @@ impl Connection<'_> {
                 .is_some_and(|(it, progress)| progress.lacks(it, wrote))
     }
 
-    /// Holds the replies back until the client's own node has the client's writes (D2).
+    /// Holds the replies back until the client's own node has the client's writes (D2). A node that
+    /// stays silent gets no replies: when it wakes up, it could read them before those writes.
     pub(super) async fn await_origin(&mut self) -> Result<(), End> {
-        let Some(origin) = self.session.forwarding.origin else { return Ok(()) };
+        let (cluster, wrote) = (self.shared.node.cluster.as_ref(), self.session.drains.wrote);
+        let Some((cluster, origin)) = cluster.zip(self.session.forwarding.origin) else {
+            return Ok(());
+        };
         self.held = std::mem::take(&mut self.shared.io_buffers.borrow_mut().replies.bytes);
-        self.await_drain(self.session.drains.wrote, |node| node == origin).await?;
+        self.await_drain(wrote, |node| node == origin).await?;
+        let is_silent = |it: &PeerStatus| it.node == origin && it.is_silent();
+        if cluster.progress.lacks(origin, wrote)
+            && cluster.status_without_keys().peers.iter().any(is_silent)
+        {
+            self.held.clear();
+            return Err(self.close().await);
+        }
         self.put_back_held();
         Ok(())
     }

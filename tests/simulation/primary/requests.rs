@@ -177,7 +177,7 @@ impl<W: Work> Request<W> {
             Stage::Sending(wait) => self.await_target(world, wait),
             Stage::Fetching(drain) => self.await_counts(world, drain),
             Stage::Executed(drain) => self.await_majority(world, drain),
-            Stage::Showing(wait) => self.reply().filter(|_| self.is_over(world, wait)),
+            Stage::Showing(wait) => self.await_origin(world, wait),
             _ if !engine.handles().readiness.is_ready() => closed,
             Stage::Routing | Stage::Blocked => self.route(world),
         }

@@ -5,7 +5,7 @@ use super::requests::{Outcome, Request, Stage};
 use super::work::Work;
 use headcount_base::NodeId;
 use headcount_replication::forwarding::Class;
-use headcount_replication::{QuorumOutcome, RosterEntry};
+use headcount_replication::{PeerStatus, QuorumOutcome, RosterEntry};
 
 /// How long a node waits until another one has the writes of a client.
 const DRAIN_MS: u64 = 3_000;
@@ -74,18 +74,33 @@ impl<W: Work> Request<W> {
     }
 
     /// Holds a request back if its node is left out, and the `target` lacks the earlier writes of
-    /// the client (D5). Each request waits only once.
+    /// the client (D5).
     pub(super) fn begin_sending(&mut self, world: &mut Cluster, target: NodeId) -> Option<Stage> {
         let is_in_step = world.role(self.at.0)?.is_in_step(world.now(self.at.0).mono_ms);
-        let drain = self.earlier_drain.take().filter(|_| !is_in_step)?;
+        let drain = self.earlier_drain.filter(|_| !is_in_step)?;
         self.begin_wait(world, target, drain).map(Stage::Sending)
     }
 
-    /// Waits as [`Request::begin_sending`] has decided, unless the target goes offline.
-    pub(super) fn await_target(&self, world: &Cluster, wait: DrainWait) -> Option<Stage> {
+    /// Waits as [`Request::begin_sending`] has decided. If the target goes offline, the request
+    /// waits again for the next one.
+    pub(super) fn await_target(&mut self, world: &Cluster, wait: DrainWait) -> Option<Stage> {
         let is_online =
             world.roster(self.at.0)?.member(wait.node).is_some_and(RosterEntry::is_online);
-        (!is_online || self.is_over(world, wait)).then_some(Stage::Routing)
+        if is_online {
+            self.is_over(world, wait).then(|| self.earlier_drain = None)?;
+        }
+        Some(Stage::Routing)
+    }
+
+    /// Waits as [`Request::begin_reply`] has decided. A silent node gets no reply without the
+    /// writes.
+    pub(super) fn await_origin(&self, world: &Cluster, wait: DrainWait) -> Option<Stage> {
+        self.is_over(world, wait).then_some(())?;
+        let engine = world.engine(self.at.0)?;
+        let is_silent = |it: &PeerStatus| it.node == wait.node && it.is_silent();
+        let is_unknown = engine.handles().progress.lacks(wait.node, wait.drain)
+            && engine.status(world.now(self.at.0)).peers.iter().any(is_silent);
+        if is_unknown { Some(Stage::Returning(Some(Outcome::Closed))) } else { self.reply() }
     }
 
     fn begin_wait(&self, world: &mut Cluster, node: NodeId, drain: u64) -> Option<DrainWait> {
@@ -98,7 +113,7 @@ impl<W: Work> Request<W> {
         Some(wait)
     }
 
-    pub(super) fn is_over(&self, world: &Cluster, wait: DrainWait) -> bool {
+    fn is_over(&self, world: &Cluster, wait: DrainWait) -> bool {
         let progress = world.process(self.at.0).engine.handles().progress;
         world.now_ms >= wait.ends_ms || !progress.lacks(wait.node, wait.drain)
     }
