@@ -9,6 +9,7 @@ use super::routing_primary::note_placement;
 use super::*;
 use crate::request::forwarding::{Forwarded, Holder, Last, Parts};
 use crate::request::queue::{Queue, Queued};
+use crate::request::shared_users;
 use headcount_base::key_slot;
 use headcount_replication::Owners;
 use headcount_resp::items;
@@ -38,6 +39,11 @@ impl Batch<'_, '_> {
     ) -> ExecDestination {
         if self.node.cluster.is_none() {
             return ExecDestination::Here;
+        }
+        match shared_users::check_queue(queue, session) {
+            Ok(true) => {}
+            Ok(false) => return ExecDestination::Later,
+            Err(text) => return ExecDestination::Refused(text.to_owned()),
         }
         let (slot, refusal) = self.slot_of(exec, queue, session);
         let is_remote_watch = session.forwarding.watch.is_some();

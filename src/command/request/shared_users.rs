@@ -5,18 +5,20 @@
 //! before it accepts a connection or runs a batch of requests.
 
 use super::permission::catalog;
+use super::queue::{Queue, Queued};
 use super::users::{lost_subscribers, saved_rules};
-use crate::{Call, CommandError};
+use crate::table::Flags;
+use crate::{Args, Call, CommandError, Session};
 use headcount_acl::{DEFAULT_USER, NOT_IN_FILE, User, UserChange, UserHistory, parse_file};
+use headcount_config::Secret;
 use headcount_node::{FileDigests, Followed, Node, clock};
 use headcount_resp::{KnownError, Words};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering::{Acquire, Release};
 
-const NO_QUORUM: CommandError = CommandError::fixed(
-    "NOQUORUM a change of users or passwords needs a majority of this node's group; nothing was \
-     done. If the other nodes are lost for good, run CLUSTER FAILOVER TAKEOVER",
-);
+const NO_QUORUM: &str = "NOQUORUM a change of users or passwords needs a majority of this node's \
+    group; nothing was done. Try again on another node. If the others are lost for good, run \
+    CLUSTER FAILOVER TAKEOVER";
 
 /// What the commands of one batch have done to this node's users.
 #[derive(Default)]
@@ -40,14 +42,42 @@ pub(crate) fn check(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         _ if call.node.lacks_data() => {
             Err(CommandError::fixed(KnownError::LoadingFromPeers.text()))
         }
-        _ if cluster.primary.is_in_minority() || cluster.primary.lacks_quorum() => Err(NO_QUORUM),
-        Some(false) => Err(NO_QUORUM),
+        _ if cluster.primary.is_in_minority() || cluster.primary.lacks_quorum() => {
+            Err(CommandError::fixed(NO_QUORUM))
+        }
+        Some(false) => Err(CommandError::fixed(NO_QUORUM)),
         None if call.session.can_repeat() => {
             note(call, |edits| edits.wants_latest = true);
             Err(CommandError::Contended)
         }
         _ => Ok(()),
     }
+}
+
+/// Does for a transaction that changes users what [`check`] does for one command. `Ok(false)` means
+/// that EXEC has to be repeated, after the wait for a majority's changes.
+pub(crate) fn check_queue(queue: &Queue, session: &mut Session) -> Result<bool, &'static str> {
+    let changes_users = |queued: &Queued, args: Args<'_>| {
+        queued.entry.command.flags.has(Flags::ADMIN)
+            && match &*queued.entry.full_name {
+                "config|set" => args.from(2).iter().step_by(2).any(is_password),
+                name => ["acl|setuser", "acl|deluser", "acl|load"].contains(&name),
+            }
+    };
+    if !queue.any(changes_users) {
+        return Ok(true);
+    }
+    let has_latest = session.forwarding.has_latest_users.take();
+    if has_latest.is_none() {
+        session.forwarding.user_edits.get_or_insert_default().wants_latest = true;
+    }
+    if has_latest == Some(false) { Err(NO_QUORUM) } else { Ok(has_latest.is_some()) }
+}
+
+/// Whether a directive sets the password of the default user.
+pub(crate) fn is_password(directive: &[u8]) -> bool {
+    let names = [b"requirepass", Secret::Password.file_directive().as_bytes()];
+    names.iter().any(|name| directive.eq_ignore_ascii_case(name))
 }
 
 /// Notes what a command has done, unless the node is in no cluster.

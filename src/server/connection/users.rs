@@ -8,9 +8,6 @@ use headcount_node::clients::flag;
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// How long a command waits for a majority, before its change and after it.
-const MAJORITY_TIMEOUT: Duration = Duration::from_secs(2);
-
 impl Connection<'_> {
     /// Shares what the batch has done to users, and fetches what its next command needs. If no
     /// majority gets a change, the connection ends without replies, because the outcome is unknown.
@@ -25,12 +22,17 @@ impl Connection<'_> {
         }
         if wants_latest {
             let voters = cluster.status_without_keys().roster.voters;
-            let fetched = timeout(MAJORITY_TIMEOUT, cluster.synced_with_majority(&voters));
+            let fetched = timeout(self.patience(), cluster.synced_with_majority(&voters));
             let has_latest = self.wait_for(flag::AWAITS_REPLY, fetched).await?.is_ok();
             self.session.forwarding.has_latest_users = Some(has_latest);
         }
         self.put_back_held();
         Ok(())
+    }
+
+    /// How long a command waits for a majority, before its change and after it.
+    fn patience(&self) -> Duration {
+        Duration::from_millis(self.shared.node.config().cluster_node_timeout_ms.into())
     }
 
     /// Writes the edits, and waits for all online nodes. Returns whether a majority has them.
@@ -43,7 +45,7 @@ impl Connection<'_> {
         self.await_drain(drain, |_| has_changes).await?;
         let voters = cluster.status_without_keys().roster.voters;
         // A voter that has just reconnected may not count as online yet.
-        let stored = timeout(MAJORITY_TIMEOUT, cluster.stored_by_majority(drain, &voters));
+        let stored = timeout(self.patience(), cluster.stored_by_majority(drain, &voters));
         let is_stored = !has_changes || self.finish(flag::AWAITS_REPLY, stored).await?.is_ok();
         if let Some(request) = directive {
             cluster.list_all_members();

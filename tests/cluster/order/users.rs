@@ -110,14 +110,19 @@ fn a_change_outlasts_restarts_until_the_files_are_edited() {
 #[test]
 fn a_node_that_lags_does_not_bring_a_deleted_user_back() {
     let cluster = start_with_files(&TempDir::new().expect("a folder"));
-    let lagging = &mut cluster.server(2).connect();
+    let [lagging, in_transaction] = &mut [2, 2].map(|node| cluster.server(node).connect());
     cluster.between(&[2], &[0, 1], Way::Silent);
     send(lagging, &["ACL SETUSER ann +get"]);
+    send(in_transaction, &["MULTI", "ACL SETUSER ann +get", "EXEC"]);
     assert_eq!(call(&mut cluster.server(0).connect(), "ACL DELUSER ann"), "(integer) 1");
     assert_error(&reply(lagging), "NOQUORUM");
+    let [.., exec] = [(); 3].map(|()| reply(in_transaction));
+    assert!(exec.contains("EXECABORT") && exec.contains("NOQUORUM"), "{exec}");
     cluster.heal();
     eventually("the node takes changes", || call(lagging, "ACL SETUSER ann +get") == "OK");
     assert_eq!(nodes_that_admit(&cluster, "ann old"), 0);
+    pipeline(in_transaction, &["MULTI", "ACL SETUSER ann on >new", "SET a 1", "EXEC"]);
+    assert_eq!(nodes_that_admit(&cluster, "ann new"), 3);
 }
 
 #[test]

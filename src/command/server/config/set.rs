@@ -38,7 +38,8 @@ pub(crate) fn set(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let (node, local) = (call.node, is_local(&call.session.client));
     // As in Redis, this request does not count against the `maxmemory-clients` that it sets.
     call.session.client.activity.end_request();
-    let sets_password = node.cluster.is_some() && names_password(&pairs);
+    let sets_password =
+        node.cluster.is_some() && pairs.iter().any(|(name, _)| shared_users::is_password(name));
     if sets_password {
         shared_users::check(call)?;
     }
@@ -74,11 +75,6 @@ pub(crate) fn set(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     node.cluster.iter().for_each(|cluster| cluster.wake.notify_one());
     call.reply.ok();
     Ok(())
-}
-
-fn names_password(pairs: &[(&[u8], &[u8])]) -> bool {
-    let names = [b"requirepass", Secret::Password.file_directive().as_bytes()];
-    pairs.iter().any(|(said, _)| names.iter().any(|name| said.eq_ignore_ascii_case(name)))
 }
 
 /// Reads the file of a secret again if its directive is set, which can only be to the same path.
