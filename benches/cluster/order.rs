@@ -8,13 +8,15 @@ use super::tools::load::{CONNECTIONS, Load, Numbers, Request};
 use super::tools::{median, short, spread, table};
 use headcount_client::Reply;
 use std::io;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 const KEY: &str = "key:#";
 const QUEUE: &str = "key:jobs";
 const KEYS_MAX: usize = 100_000;
 /// The loop makes the script run on the script thread, as those of BullMQ do.
 const SCRIPT: &str = "for _, key in ipairs(KEYS) do redis.call('INCR', key) end";
+/// The pause between the updates of a lone client, in which the nodes fall idle.
+const LONE_PAUSE: Duration = Duration::from_millis(10);
 /// Positions of two nodes. The first has served longest.
 const PRIMARY: usize = 0;
 const FOLLOWER: usize = 1;
@@ -32,7 +34,30 @@ pub fn compare(extent: &Extent) -> io::Result<String> {
     let columns = ["command", "pipeline", "local", "default", "default / local"];
     let title = "## The default and local keys\n\nThree nodes without a log, with the default \
                  settings and with [`local-prefix *`](../concepts/levels.md).";
-    Ok(format!("{title} {}\n\n{}", method(extent), table(&columns, &rows)))
+    let (costs, waits) = (table(&columns, &rows), lone_updates(&nodes, extent)?);
+    Ok(format!("{title} {}\n\n{costs}\n{waits}", method(extent)))
+}
+
+/// Returns the table of how long a SETEX takes if its client is the only one.
+fn lone_updates(nodes: &Group, extent: &Extent) -> io::Result<String> {
+    let (mut clients, mut rows) = (nodes.clients()?, Vec::new());
+    for (name, node) in [("the primary", PRIMARY), ("a follower", FOLLOWER)] {
+        let mut row = vec![name.to_owned()];
+        for prefix in ["*", ""] {
+            configure(nodes, "local-prefix", prefix)?;
+            let mut waits_ms = Vec::new();
+            for _ in 0..extent.turn_ms / 5 {
+                std::thread::sleep(LONE_PAUSE);
+                let began = Instant::now();
+                clients[node].call(&["SETEX", "key:lone", "600", "1"])?;
+                waits_ms.push(began.elapsed().as_secs_f64() * 1000.0);
+            }
+            row.push(spread(&waits_ms));
+        }
+        rows.push(row);
+    }
+    let text = "Milliseconds until a lone client has the reply to SETEX: the median (least–most).";
+    Ok(format!("{text}\n\n{}", table(&["the client's node", "local", "default"], &rows)))
 }
 
 /// Returns the table that compares keys of `primary-prefix` with and without a quorum.
