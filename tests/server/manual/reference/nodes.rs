@@ -1,6 +1,6 @@
 //! Starts the nodes of a page's `headcount --…` commands, or one node if it has no such command.
 
-use crate::support::{Server, eventually, free_port};
+use crate::support::{Server, eventually, free_port, print};
 use headcount_client::Client;
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ pub struct Nodes {
 }
 
 impl Nodes {
-    /// Returns once the nodes are connected to each other.
+    /// Returns once the nodes are connected, and each knows that the others serve clients.
     pub fn start(page: &str) -> Nodes {
         let page = page.replace("\\\n", "");
         let mut commands: Vec<&str> =
@@ -28,12 +28,16 @@ impl Nodes {
         for command in commands {
             nodes.add(command);
         }
-        for (_, server) in nodes.running.values() {
-            for peer in 0..nodes.running.len() - 1 {
+        let count = nodes.running.len();
+        for (client, server) in nodes.running.values_mut().filter(|_| count > 1) {
+            for peer in 0..count - 1 {
                 eventually("the nodes are connected", || {
                     server.info(&format!("peer{peer}")).is_some_and(|it| it.contains("link=up"))
                 });
             }
+            eventually("all nodes serve clients", || {
+                print::show(&client.call(&["CLUSTER", "SHARDS"])).matches("online").count() == count
+            });
         }
         nodes
     }
