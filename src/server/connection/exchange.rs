@@ -8,8 +8,10 @@ use headcount_base::{MonoMs, NodeId};
 use headcount_command::request::forwarding::{Holder, Part};
 use headcount_command::request::merge::NOTHING_DONE;
 use headcount_node::clients::flag;
-use headcount_node::{Cluster, Listing, Preference, Presence, Unblock};
-use headcount_replication::forwarding::{Retries, TargetSearch, pause_before_hop_ms};
+use headcount_node::{Listing, Preference, Presence, Unblock};
+use headcount_replication::forwarding::{
+    Retries, SearchStep, TargetSearch, TargetState, pause_before_hop_ms,
+};
 use headcount_replication::{Owners, PeerStatus};
 use headcount_resp::{ErrorCode, Protocol};
 use std::future::poll_fn;
@@ -23,6 +25,9 @@ pub(super) const UNKNOWN: &str = "UNKNOWN the node that has the keys has not ans
 
 /// Why a request has been forwarded too often.
 const CIRCLING: &str = "the nodes disagree on which of them has the keys";
+
+/// Why a request could not follow the earlier ones of its client.
+const LACKS_WRITES: &str = "the primary has not received the earlier writes of this connection";
 
 /// A channel on which the client's requests are forwarded. The target keeps the client's state as
 /// long as the channel is open.
@@ -99,7 +104,7 @@ impl Connection<'_> {
         }
         let state = match self.shared.links.find(owners, part.group, self.preference(&part, 0)) {
             _ if pause_ms.is_none() => Err(ExchangeFailure::NotExecuted(CIRCLING.into())),
-            Some(link) if !part.calls_functions && self.drain_needed_by(&part).is_none() => {
+            Some(link) if !part.calls_functions && self.has(&link, self.drain_before(&part)) => {
                 Ok(self.channel_on(&link))
             }
             _ => Box::pin(self.reach(owners, (&part, 0), self.shared.links.begin_search())).await?,
@@ -121,16 +126,21 @@ impl Connection<'_> {
         Preference { origin: self.session.forwarding.origin, wants_primary, has_fallback }
     }
 
-    /// The drain of this node that the primary needs before it is sent a part. The primary's probe
-    /// fetches the counts of a node that is in step, but no writes of local keys.
-    fn drain_needed_by(&self, part: &Part) -> Option<u64> {
-        let (node, wrote) = (&self.shared.node, self.session.drains.wrote);
-        let cluster = node.cluster.as_ref()?;
-        if part.is_mixed {
-            return Some(cluster.progress.seen(&node.keyspace));
+    /// The drain of this node that the primary must have before it is sent a part (D5), or 0. The
+    /// primary's probe is not enough, because it goes on without a node that stalls.
+    fn drain_before(&self, part: &Part) -> u64 {
+        let node = &self.shared.node;
+        match node.progress() {
+            Some(progress) if part.is_mixed => progress.seen(&node.keyspace),
+            _ if part.has_keys_by_class => self.session.drains.wrote,
+            _ => 0,
         }
-        let is_left_out = || !cluster.primary.is_in_step(cluster.mono_ms());
-        (part.has_keys_by_class && wrote > 0 && is_left_out()).then_some(wrote)
+    }
+
+    /// Whether the target of a link has a drain of this node.
+    fn has(&self, link: &ForwardingLink, drain: u64) -> bool {
+        let target = link.target.zip(self.shared.node.progress());
+        drain == 0 || target.is_none_or(|(target, progress)| !progress.lacks(target, drain))
     }
 
     /// The index of the handle on which the client has written to a group before the `next` channel
@@ -151,27 +161,28 @@ impl Connection<'_> {
         (part, next): (&Part, usize),
         search: TargetSearch,
     ) -> Result<Result<Rc<Channel>, ExchangeFailure>, End> {
-        let shared = self.shared;
+        let (shared, drain) = (self.shared, self.drain_before(part));
         loop {
-            let reach = shared.links.reach(owners, part.group, self.preference(part, next), search);
+            let preference = self.preference(part, next);
+            let reach = shared.links.reach(owners, part.group, preference, search);
             let link = match self.finish(flag::AWAITS_REPLY, reach).await? {
                 Ok(link) => link,
                 Err(why) => return Ok(Err(ExchangeFailure::NotExecuted(why.into()))),
             };
+            let is_target = |node| Some(node) == link.target && link.is_open();
             if part.calls_functions {
-                self.await_libraries(|node| Some(node) == link.target && link.is_open()).await?;
+                self.await_libraries(is_target).await?;
             }
-            if let Some(drain) = self.drain_needed_by(part) {
-                self.await_drain(drain, |node| Some(node) == link.target && link.is_open()).await?;
-            }
-            // The wait has also ended if the target has gone offline, without those writes.
-            let is_online = |(cluster, target): (&Cluster, NodeId)| {
-                cluster.directory.read(|listings| listings.online(target).is_some())
-            };
-            if link.is_open()
-                && shared.node.cluster.as_deref().zip(link.target).is_none_or(is_online)
-            {
+            let runs_here = || shared.links.keeps(preference);
+            self.await_drain(drain, |node| is_target(node) && !runs_here()).await?;
+            if link.is_open() && self.has(&link, drain) {
                 return Ok(Ok(self.channel_on(&link)));
+            }
+            match search.attempt_failed(TargetState::Unusable, shared.links.now_ms()) {
+                SearchStep::TryAgain { pause_ms } => {
+                    self.finish(flag::AWAITS_REPLY, sleep(Duration::from_millis(pause_ms))).await?;
+                }
+                _ => return Ok(Err(ExchangeFailure::NotExecuted(LACKS_WRITES.into()))),
             }
         }
     }

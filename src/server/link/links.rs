@@ -119,6 +119,11 @@ impl Links {
         }
     }
 
+    /// Whether this node runs a request for its primary itself, because it is unserved (D6).
+    pub(crate) fn keeps(&self, preference: Preference) -> bool {
+        self.node.cluster.as_ref().is_some_and(|cluster| keeps(cluster, preference))
+    }
+
     pub(crate) fn begin_search(&self) -> TargetSearch {
         TargetSearch::begin(self.now_ms(), self.patience_ms())
     }
@@ -328,10 +333,11 @@ fn choose(
 
 /// The node that gets the requests for this group's primary, unless this node keeps them.
 fn followed(cluster: &Cluster, preference: Preference) -> Option<NodeId> {
-    cluster
-        .primary
-        .followed()
-        .filter(|_| !(preference.has_fallback && cluster.primary.is_unserved()))
+    cluster.primary.followed().filter(|_| !keeps(cluster, preference))
+}
+
+fn keeps(cluster: &Cluster, preference: Preference) -> bool {
+    preference.has_fallback && cluster.primary.is_unserved()
 }
 
 /// Chooses the primary of this node's group. If this node is about to become it, or has stopped

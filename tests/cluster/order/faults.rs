@@ -114,6 +114,21 @@ fn a_node_without_a_majority_reports_no_expiry() {
     assert!(reply(listener).ends_with("\"now\""));
 }
 
+/// The member takes longer to reach the primary than the follower's lease lasts. The DEL is short,
+/// and travels on another connection.
+#[test]
+fn an_update_does_not_overtake_a_count_of_its_connection() {
+    let cluster = start(3, &["--cluster-node-timeout", "600000"]);
+    let [_, follower, _] = &mut pool(&cluster);
+    assert_eq!(pipeline(follower, &["SET other 1", "GET other"]), ["OK", "\"1\""]);
+    let member = String::from_iter((0..25_000).map(|_| format!("{:016x}", rand::random::<u64>())));
+    cluster.between(&[0], &[1], Way::Throttled { bytes_per_s: 100_000, delay: Duration::ZERO });
+    assert_eq!(call(follower, &format!("SADD online {member}")), "(integer) 1");
+    assert_eq!(call(follower, "DEL online"), "(integer) 1");
+    cluster.heal().converge();
+    assert_eq!(call(follower, "EXISTS online"), "(integer) 0");
+}
+
 /// The SET reaches the primary after the follower has given it up, and long before the CLOSE.
 #[test]
 fn a_set_that_a_follower_has_run_itself_does_not_undo_a_later_logout() {

@@ -90,18 +90,19 @@ impl<W: Work> Request<W> {
         };
         let to = node.map(|id| id.get() as usize - 1).map(|at| (at, world.servers[at].boots));
         let hop = to.map(|to| Hop { at: self.at, to, target, retries: self.retries });
-        let Some(hop) = hop.filter(|hop| !hop.is_broken(world)) else {
+        let hop = hop.filter(|hop| !hop.is_broken(world));
+        let sending = node.filter(|_| hop.is_some()).and_then(|it| self.begin_sending(world, it));
+        let Some(hop) = hop.filter(|_| sending.is_none()) else {
             let search = self
                 .search
                 .get_or_insert(TargetSearch::begin(MonoMs::new(world.now_ms), SEARCH_MS));
             let step = search.attempt_failed(TargetState::Unusable, MonoMs::new(world.now_ms));
             let SearchStep::TryAgain { pause_ms } = step else { return refused };
-            self.arrives_ms = world.now_ms + pause_ms;
-            return None;
+            if sending.is_none() {
+                self.arrives_ms = world.now_ms + pause_ms;
+            }
+            return sending;
         };
-        if let Some(stage) = node.and_then(|node| self.begin_sending(world, node)) {
-            return Some(stage);
-        }
         if self.path.is_empty() && self.command.blocks() {
             self.pop_ticket = Some(world.random.next());
         }

@@ -73,23 +73,21 @@ impl<W: Work> Request<W> {
         Some(Stage::Returning(Some(Outcome::Answered(self.executed?.1))))
     }
 
-    /// Holds a request back if its node is left out, and the `target` lacks the earlier writes of
-    /// the client (D5).
-    pub(super) fn begin_sending(&mut self, world: &mut Cluster, target: NodeId) -> Option<Stage> {
-        let is_in_step = world.role(self.at.0)?.is_in_step(world.now(self.at.0).mono_ms);
-        let drain = self.earlier_drain.filter(|_| !is_in_step)?;
+    /// Holds a request back on the client's node if the `target` lacks the earlier writes of the
+    /// client (D5).
+    pub(super) fn begin_sending(&self, world: &mut Cluster, target: NodeId) -> Option<Stage> {
+        let drain = self.earlier_drain.filter(|_| self.path.is_empty())?;
         self.begin_wait(world, target, drain).map(Stage::Sending)
     }
 
-    /// Waits as [`Request::begin_sending`] has decided. If the target goes offline, the request
-    /// waits again for the next one.
-    pub(super) fn await_target(&mut self, world: &Cluster, wait: DrainWait) -> Option<Stage> {
+    /// Waits as [`Request::begin_sending`] has decided, until the target has the writes or is no
+    /// longer the one to wait for. The request is then routed again.
+    pub(super) fn await_target(&self, world: &Cluster, wait: DrainWait) -> Option<Stage> {
         let is_online =
             world.roster(self.at.0)?.member(wait.node).is_some_and(RosterEntry::is_online);
-        if is_online {
-            self.is_over(world, wait).then(|| self.earlier_drain = None)?;
-        }
-        Some(Stage::Routing)
+        let runs_here = world.role(self.at.0)?.is_unserved()
+            && self.class_on(world, self.at) != Class::Decision;
+        (!is_online || runs_here || self.is_over(world, wait)).then_some(Stage::Routing)
     }
 
     /// Waits as [`Request::begin_reply`] has decided. A silent node gets no reply without the
