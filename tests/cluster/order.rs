@@ -79,6 +79,20 @@ fn a_connection_keeps_its_order_between_its_node_and_the_primary() {
 }
 
 #[test]
+fn each_node_knows_how_a_string_was_written() {
+    let cluster = start(3, &[]);
+    for client in &mut pool(&cluster) {
+        let mut encoding_after = |command| {
+            call(client, command);
+            call(client, "OBJECT ENCODING n")
+        };
+        encoding_after("SETBIT n 100 1");
+        assert_eq!(encoding_after("SET n 1"), "\"int\"");
+        assert_eq!(encoding_after("APPEND n 2"), "\"raw\"");
+    }
+}
+
+#[test]
 fn each_lock_and_job_goes_to_one_client() {
     let cluster = start(3, &[]);
     let jobs = Vec::from_iter((0..150).map(|job| job.to_string())).join(" ");

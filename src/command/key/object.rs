@@ -2,6 +2,7 @@
 
 use super::SECOND;
 use crate::shared::encoding;
+use crate::table::class::ClassRule;
 use crate::table::help;
 use crate::table::{Command, CommandGroup, Flags, KeySpec, Route};
 use crate::{Call, CommandError};
@@ -23,6 +24,8 @@ const ENCODING: Command = Command {
     name: "encoding",
     summary: "Replies with Redis's name for the representation of a key's value.",
     tips: &["nondeterministic_output"],
+    // The encoding of a string shows how the string was written, and that is not replicated.
+    class: ClassRule::ASKS_PRIMARY,
     run: encoding_of_key,
     ..LOOKS_AT_KEY
 };

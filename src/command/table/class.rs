@@ -32,6 +32,8 @@ impl ClassRule {
     pub(crate) const OVERWRITE: ClassRule = ClassRule::of(Class::Update, true);
     /// An update that must not run twice. A second DEL could delete the next holder's lock.
     pub(crate) const UPDATE: ClassRule = ClassRule::of(Class::Update, false);
+    /// A read of what only the primary knows, like OBJECT ENCODING. It is placed as SET is.
+    pub(crate) const ASKS_PRIMARY: ClassRule = ClassRule::OVERWRITE;
     pub(crate) const DECISION: ClassRule = ClassRule::of(Class::Decision, false);
 
     const fn of(usual: Class, is_repeatable: bool) -> ClassRule {
