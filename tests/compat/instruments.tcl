@@ -3,6 +3,8 @@
 
 namespace eval instruments {
     variable ports $::env(HEADCOUNT_NODES)
+    # The node that runs the counts of a block's main connection.
+    variable counting $::env(HEADCOUNT_COUNTING_NODE)
     # The direct connection to each port.
     variable direct
     # The database that each connection of the suite has selected.
@@ -28,7 +30,7 @@ proc ::instruments::ask {port id method argv} {
         connect 127.0.0.1 $port
         set direct($port) $::redis::id
     }
-    if {$method eq "debug" && [info exists database($id)]} {
+    if {$method in {debug object} && [info exists database($id)]} {
         ::redis::send_unchanged $direct($port) select $database($id)
     }
     ::redis::send_unchanged $direct($port) $method $argv
@@ -44,6 +46,23 @@ proc ::instruments::find_busy_node {id} {
         if {[catch {ask $port $id ping {}}]} break
     }
     return $port
+}
+
+# Returns the port of the node that has run a script since CONFIG RESETSTAT, or else that of the last node.
+proc ::instruments::find_scripting_node {id} {
+    foreach port $::instruments::ports {
+        if {[regexp {cmdstat_eval(_ro)?:calls=[1-9]} [ask $port $id info commandstats]]} break
+    }
+    return $port
+}
+
+# Returns the port of the node whose INFO shows what the present test has done.
+proc ::instruments::find_observed_node {id} {
+    switch -glob -- $::cur_test {
+        "UNLINK can reclaim memory *" {return $::instruments::counting}
+        "Consistent eval error reporting *" {return [find_scripting_node $id]}
+        default {return [lindex $::instruments::ports 0]}
+    }
 }
 
 proc ::instruments::count_blocked {id} {
@@ -73,7 +92,7 @@ proc ::redis::__dispatch__raw__ {id method argv} {
         return [::instruments::send_and_await_arrival $id $method $argv]
     }
     # The named test has CONFIG SET in a transaction, where CLUSTER EACH is refused.
-    if {$name ni {acl config debug function info ping} || $::cur_test eq "MULTI with config error in tests/unit/multi.tcl"} {
+    if {$name ni {acl config debug function info object ping} || $::cur_test eq "MULTI with config error in tests/unit/multi.tcl"} {
         return [send_unchanged $id $method $argv]
     }
     switch -glob -- [string tolower "$name $argv"] {
@@ -91,7 +110,17 @@ proc ::redis::__dispatch__raw__ {id method argv} {
                 return [::instruments::ask [::instruments::find_busy_node $id] $id $name $argv]
             }
         }
-        "info *" - "debug object *" - "debug digest*" - "debug htstats-key *" - "debug reload*" - "debug loadaof" {
+        "object idletime *" - "object freq *" {
+            if {[string match "RESTORE can set *" $::cur_test]} {
+                return [::instruments::ask_primary $id $name $argv]
+            }
+        }
+        "info *" {
+            if {!$::redis::deferred($id)} {
+                return [::instruments::ask [::instruments::find_observed_node $id] $id $name $argv]
+            }
+        }
+        "debug object *" - "debug digest*" - "debug htstats-key *" - "debug reload*" - "debug loadaof" {
             if {!$::redis::deferred($id)} {
                 return [::instruments::ask_primary $id $name $argv]
             }
