@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 
 use headcount_client::Client;
 
-use crate::forwarding::{assert_error, await_online, call, last, pipeline};
+use crate::forwarding::{assert_error, await_online, call, last, pipeline, reply};
 use crate::nodes::Cluster;
 use crate::support::eventually;
 
@@ -89,6 +89,22 @@ fn each_node_knows_how_a_string_was_written() {
         encoding_after("SETBIT n 100 1");
         assert_eq!(encoding_after("SET n 1"), "\"int\"");
         assert_eq!(encoding_after("APPEND n 2"), "\"raw\"");
+    }
+}
+
+#[test]
+fn noloop_hides_the_updates_of_its_client_on_each_node() {
+    let cluster = start(3, &[]);
+    let other = &mut cluster.server(1).connect();
+    for client in &mut pool(&cluster) {
+        for command in ["HELLO 3", "CLIENT TRACKING ON NOLOOP", "MGET mine yours"] {
+            call(client, command);
+        }
+        assert_eq!(call(client, "SET mine 1"), "OK");
+        assert_eq!(call(other, "SET yours 1"), "OK");
+        let invalidation = reply(client);
+        assert!(invalidation.ends_with("\"yours\""), "{invalidation}");
+        assert_eq!(call(client, "CLIENT TRACKING OFF"), "OK");
     }
 }
 

@@ -54,12 +54,23 @@ impl Batch<'_, '_> {
             {
                 Class::Decision
             }
+            Class::Read if self.is_tracked_on_primary(session) => Class::Update,
             class if round.as_ref().is_some_and(|it| it.has_part_for(Owners::OWN_PRIMARY)) => {
                 class.behind_forwarded()
             }
             class => class,
         };
         Placement { class, ..placement }
+    }
+
+    /// Whether the session's next read goes from this follower to the primary, because of NOLOOP.
+    /// Only the primary knows which client has made an update, and so can hide it from that client.
+    #[inline]
+    fn is_tracked_on_primary(&self, session: &Session) -> bool {
+        session.remembers()
+            && session.client.tracking().is_some_and(|options| options.no_loop)
+            && self.node.single_server.is_on()
+            && self.follows_primary(session)
     }
 
     /// Whether this node may still execute a request whose keys it has locked.
