@@ -58,6 +58,8 @@ pub enum After {
     AwaitEach { request: Box<Words>, silent: bool },
     /// Join this node's reply with those of the others (CLIENT LIST, KILL and UNBLOCK).
     AwaitOthers(Box<OtherNodes>),
+    /// Have the other nodes kill their script, because this one runs none (SCRIPT KILL).
+    AwaitKill { request: Box<Words>, silent: bool },
     /// Have the script thread run the request, and send its reply.
     AwaitScript { request: Box<ScriptRequest>, silent: bool },
     /// Take the values of INFO, which has replied OK. Only a caller within this process gets them.

@@ -57,8 +57,8 @@ pub use sentinel::announce_primary;
 pub use server::SHUTDOWN_REFUSED;
 pub use session::{Counts, Drains, ReplyMode, Session};
 pub use shared::member_deadline::LATEST_MS as LATEST_MEMBER_DEADLINE_MS;
-pub use shared::script_refusals::busy;
 pub(crate) use shared::script_refusals::busy_with;
+pub use shared::script_refusals::{NOT_BUSY, busy};
 pub(crate) use table::help::subcommand_refused;
 pub use table::registry;
 

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 
 use headcount_client::Client;
 
-use crate::forwarding::{assert_error, await_online, call, last, pipeline, reply};
+use crate::forwarding::{assert_error, await_online, call, last, pipeline, reply, send};
 use crate::nodes::Cluster;
 use crate::support::eventually;
 
@@ -105,6 +105,21 @@ fn noloop_hides_the_updates_of_its_client_on_each_node() {
         let invalidation = reply(client);
         assert!(invalidation.ends_with("\"yours\""), "{invalidation}");
         assert_eq!(call(client, "CLIENT TRACKING OFF"), "OK");
+    }
+}
+
+/// A script that only reads runs on the client's node, and the next connection reaches another.
+#[test]
+fn a_script_is_killed_through_any_node() {
+    let cluster = start(3, &["--busy-reply-threshold", "1"]);
+    let [mut looping, mut killing] = [pool(&cluster), pool(&cluster)];
+    for (node, other) in [(0, 1), (1, 0), (1, 2), (2, 2)] {
+        assert_error(&call(&mut killing[other], "SCRIPT KILL"), "NOTBUSY");
+        send(&mut looping[node], &["EVAL_RO \"while true do end\" 1 k"]);
+        eventually("the script runs", || call(&mut killing[node], "PING").contains("BUSY"));
+        assert_error(&call(&mut killing[other], "FUNCTION KILL"), "BUSY");
+        assert_eq!(call(&mut killing[other], "SCRIPT KILL"), "OK");
+        assert_error(&reply(&mut looping[node]), "ERR Script killed");
     }
 }
 

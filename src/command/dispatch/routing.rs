@@ -190,10 +190,10 @@ impl<'b> Batch<'b, '_> {
             && placement.needs_primary()
             && self.config.last().is_some_and(|config| config.has_single_server_view());
         let route = request.entry.command.route;
-        // SCRIPT KILL has to reach a primary that is busy. Its cache can wait for a later script.
+        // The cache of a primary that does not answer can wait for a later script.
         let adds_primary = !placement.needs_primary()
             && self.follows_primary(session)
-            && !(route == Route::AllGroups(Needs::Own) && cluster.primary.is_unserved());
+            && !cluster.primary.is_unserved();
         if covers_groups && matches!(route, Route::Browse(_)) {
             self.node.single_server.note_sum_asked();
         }

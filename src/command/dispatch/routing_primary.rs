@@ -133,8 +133,8 @@ impl Batch<'_, '_> {
     }
 
     /// Finds the nodes for a forwarded request without keys. Another group reaches this one through
-    /// a node of its own region, but its scripts may run on the primary. So SCRIPT KILL and its
-    /// like go there, too.
+    /// a node of its own region, but its scripts may run on the primary. So SCRIPT LOAD and
+    /// FLUSH go there, too.
     pub(super) fn route_for_other_group(
         &self,
         route: Route,

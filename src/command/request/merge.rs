@@ -24,7 +24,7 @@ pub enum Merge {
 impl Merge {
     /// Whether the request fails unless all of its pieces succeed.
     pub fn needs_all(&self) -> bool {
-        !matches!(self, Merge::Alike(Needs::Own | Needs::Any))
+        !matches!(self, Merge::Alike(Needs::Own))
     }
 
     /// Appends the reply to `out`. `writes` says whether a piece that has succeeded has changed
@@ -35,9 +35,6 @@ impl Merge {
         let success = replies.iter().find(|reply| !is_error(reply));
         let chosen = match (self, errors.clone().next()) {
             (Merge::Alike(Needs::Own), _) | (Merge::Alike(_), None) => replies.first(),
-            (Merge::Alike(Needs::Any), first) => {
-                success.or(errors.find(|error| !ErrorCode::NotBusy.matches(error))).or(first)
-            }
             (_, Some(error)) if writes && success.is_some() => {
                 return reply.error(&in_part(error));
             }
@@ -130,13 +127,5 @@ mod tests {
         let in_part = merged(&Merge::Sum, true, &[":2\r\n", down]);
         assert!(in_part.starts_with("-UNKNOWN ") && !in_part.contains("nothing"), "{in_part}");
         assert_eq!(merged(&Merge::Sum, true, &[down, "-UNKNOWN lost\r\n"]), "-UNKNOWN lost\r\n");
-    }
-
-    #[test]
-    fn a_script_is_killed_wherever_it_runs() {
-        let kill = |replies: &[&str]| merged(&Merge::Alike(Needs::Any), false, replies);
-        assert_eq!(kill(&["-NOTBUSY\r\n", "+OK\r\n"]), "+OK\r\n");
-        assert_eq!(kill(&["-NOTBUSY\r\n", "-UNKILLABLE\r\n"]), "-UNKILLABLE\r\n");
-        assert_eq!(kill(&["-NOTBUSY\r\n", "-NOTBUSY\r\n"]), "-NOTBUSY\r\n");
     }
 }

@@ -4,7 +4,7 @@ use super::BASE;
 use super::libraries::{delete, libraries, load, look_at_functions, names, read, replace};
 use super::manage::{is_mode, kill_one};
 use crate::table::help;
-use crate::table::{Command, CommandGroup, Flags, Needs, Reach, Route};
+use crate::table::{Command, CommandGroup, Flags, Reach, Route};
 use crate::{Call, CommandError, busy_with, subcommand_refused};
 use headcount_base::glob;
 use headcount_node::scripts::ScriptKind;
@@ -79,7 +79,6 @@ const KILL: Command = Command {
     summary: "Aborts the running function, unless it has written.",
     tips: &["request_policy:all_shards", "response_policy:one_succeeded"],
     run: |call| kill_one(call, ScriptKind::Function),
-    route: Route::AllGroups(Needs::Any),
     ..ROW
 };
 

@@ -3,9 +3,10 @@
 use super::BASE;
 use super::eval::known;
 use crate::shared::lua::{digest, load};
+use crate::shared::script_refusals::NOT_BUSY;
 use crate::table::help;
 use crate::table::{Command, CommandGroup, Flags, Needs, Reach, Route};
-use crate::{Call, CommandError, busy};
+use crate::{After, Call, CommandError, busy};
 use headcount_node::NotKilled;
 use headcount_node::scripts::ScriptKind;
 
@@ -71,7 +72,6 @@ const KILL: Command = Command {
     summary: "Aborts the running script, unless it has written.",
     tips: &["request_policy:all_shards", "response_policy:one_succeeded"],
     run: |call| kill_one(call, ScriptKind::Script),
-    route: Route::AllGroups(Needs::Any),
     ..ROW
 };
 
@@ -140,15 +140,23 @@ fn flush(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     Ok(())
 }
 
+/// Kills the script of this node. If this node runs none, the other nodes are asked: behind a load
+/// balancer, a client cannot choose the node that is busy.
 pub(crate) fn kill_one(call: &mut Call<'_, '_>, kind: ScriptKind) -> Result<(), CommandError> {
+    let asks_others = call.node.cluster.is_some()
+        && !call.session.forwarding.is_forwarded
+        && !call.session.execution.in_exec;
     match call.node.scripts.running.kill_one(kind) {
         Ok(()) => {
             call.reply.ok();
             Ok(())
         }
-        Err(NotKilled::NoneRuns) => {
-            Err(CommandError::fixed("NOTBUSY No scripts in execution right now."))
+        Err(NotKilled::NoneRuns) if asks_others => {
+            let (request, silent) = (Box::new(call.args.to_words()), call.session.is_silent());
+            call.session.after = After::AwaitKill { request, silent };
+            Ok(())
         }
+        Err(NotKilled::NoneRuns) => Err(CommandError::fixed(NOT_BUSY)),
         Err(NotKilled::OfOtherKind) => Err(CommandError::fixed(busy(call.node))),
         Err(NotKilled::HasWritten) => Err(CommandError::fixed(
             "UNKILLABLE Sorry the script already executed write commands against the dataset. You can either wait \

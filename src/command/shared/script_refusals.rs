@@ -17,6 +17,9 @@ pub(crate) const NOT_ON_PRIMARY: &str = "ERR Script attempted to access a key th
      primary, but does not run there. Declare such a key in KEYS";
 pub(crate) const READ_ONLY: &str = "ERR Write commands are not allowed from read-only scripts.";
 
+/// The error of SCRIPT KILL and FUNCTION KILL if no node runs a script.
+pub const NOT_BUSY: &str = "NOTBUSY No scripts in execution right now.";
+
 pub(crate) const NO_SCRIPT: CommandError =
     CommandError::fixed("NOSCRIPT No matching script. Please use EVAL.");
 

@@ -60,8 +60,6 @@ pub enum Needs {
     All,
     /// On the client's node. For the other groups it only updates a cache (SCRIPT LOAD).
     Own,
-    /// In any group (SCRIPT KILL).
-    Any,
 }
 
 impl Route {

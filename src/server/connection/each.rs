@@ -1,19 +1,23 @@
-//! Runs a command on every node of the cluster (CLUSTER EACH, CLIENT LIST).
+//! Runs a command on every node of the cluster (CLUSTER EACH, CLIENT LIST, SCRIPT KILL).
 
 use super::blocked::encode;
 use super::{Connection, End};
 use crate::link::{Channel, ChannelEvent, TARGET_TIMEOUT};
 use headcount_base::NodeId;
-use headcount_command::OtherNodes;
 use headcount_command::request::merge::{error_text, is_error};
+use headcount_command::{NOT_BUSY, OtherNodes};
 use headcount_node::clients::flag;
-use headcount_resp::{ReplyToken, ReplyWriter, Words};
+use headcount_resp::{ErrorCode, ReplyToken, ReplyWriter, Words};
 use std::future::poll_fn;
 use std::rc::Rc;
 use tokio::time::{Instant, timeout_at};
 
 /// A node's reply, or what has gone wrong there.
 type Outcome = Result<Vec<u8>, String>;
+
+/// What has gone wrong with a node that gives no reply.
+const UNREACHED: &str = "cannot be reached";
+const SILENT: &str = "has not answered";
 
 impl Connection<'_> {
     /// Sends a request to all nodes, and replies as this node does if it has succeeded on all.
@@ -41,6 +45,20 @@ impl Connection<'_> {
         }
         self.send().await?;
         if closes { Err(self.close().await) } else { Ok(()) }
+    }
+
+    /// Sends SCRIPT KILL or FUNCTION KILL to the other nodes. The reply is OK if one has killed its
+    /// script, and otherwise the refusal of one that runs a script.
+    pub(super) async fn await_kill(&mut self, request: &Words, silent: bool) -> Result<(), End> {
+        let me = self.shared.node.keyspace.me().node_id();
+        let outcomes = self.ask_nodes(request, |node| node != me).await?;
+        let is_refusal = |text: &String| {
+            !ErrorCode::NotBusy.matches(text) && ![UNREACHED, SILENT].contains(&text.as_str())
+        };
+        let outcomes = outcomes.into_iter().map(|(_, outcome)| outcome.map(drop));
+        let of_scripts = outcomes.filter(|outcome| outcome.as_ref().err().is_none_or(is_refusal));
+        let outcome = of_scripts.min_by_key(Result::is_err);
+        self.send_outcome(outcome.unwrap_or_else(|| Err(NOT_BUSY.to_owned())), silent).await
     }
 
     /// Returns the outcome of a request on each node that `is_meant` selects, with the node's id.
@@ -71,8 +89,7 @@ impl Connection<'_> {
 }
 
 async fn outcome(channel: Option<Rc<Channel>>, end: Instant) -> Outcome {
-    const SILENT: &str = "has not answered";
-    let (channel, mut reply) = (channel.ok_or("cannot be reached")?, Vec::new());
+    let (channel, mut reply) = (channel.ok_or(UNREACHED)?, Vec::new());
     loop {
         match channel.receive(&mut reply) {
             Some(ChannelEvent::Reply) if is_error(&reply) => return Err(error_text(&reply)),

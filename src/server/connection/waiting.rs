@@ -65,6 +65,9 @@ impl Connection<'_> {
                 Box::pin(self.await_each(&request, silent)).await
             }
             After::AwaitOthers(others) => Box::pin(self.await_others(*others)).await,
+            After::AwaitKill { request, silent } => {
+                Box::pin(self.await_kill(&request, silent)).await
+            }
             After::AwaitScript { request, silent } => {
                 Box::pin(self.await_script(request, silent)).await
             }
