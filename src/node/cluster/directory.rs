@@ -35,6 +35,8 @@ pub struct Listings {
     lacks_quorum: bool,
     /// Whether this node has stopped waiting for a primary, and runs reads and updates itself.
     pub is_unserved: bool,
+    /// Changes whenever a member starts, ends, is cut off or follows another primary.
+    pub roster_digest: u64,
 }
 
 /// Another member of the cluster.
@@ -208,6 +210,7 @@ impl PeerDirectory {
                 followed,
                 lacks_quorum,
                 is_unserved,
+                roster_digest: roster.digest(),
             };
             std::mem::replace(listings, updated) != *listings
         });

@@ -85,3 +85,17 @@ fn a_verdict_that_goes_in_a_circle_ends() {
     }
     assert!(queue.verdicts("main").is_empty());
 }
+
+#[test]
+fn only_the_missed_replies_of_own_clients_are_repeated_when_the_roster_changes() {
+    let mut queue = VerdictQueue::default();
+    queue.note_roster(1);
+    queue.queue("main", missed(1), MonoMs::ZERO);
+    queue.queue("main", Verdict { is_missed: false, ..missed(2) }, MonoMs::ZERO);
+    queue.receive(missed(3), "main", MonoMs::ZERO);
+    queue.confirm("main", &queue.verdicts("main"));
+    queue.note_roster(1);
+    assert_eq!(queue.verdicts("main"), []);
+    queue.note_roster(2);
+    assert_eq!(queue.verdicts("main"), [missed(1)]);
+}

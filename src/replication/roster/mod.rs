@@ -8,6 +8,7 @@ pub(crate) use election::Election;
 use crate::wire::{Candidacy, Choice, Claim, Condition, Contact, Merit, Service, Tunnel};
 use headcount_base::NodeId;
 use std::cmp::Reverse;
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
 /// What one node knows of all members.
@@ -159,6 +160,15 @@ impl Roster {
 
     pub fn of_group(&self, group: &str) -> impl Iterator<Item = &RosterEntry> {
         self.entries.iter().filter(move |entry| entry.group == group)
+    }
+
+    /// A number that changes whenever a member starts, ends, is cut off or follows another primary.
+    pub fn digest(&self) -> u64 {
+        let mut hasher = DefaultHasher::new();
+        for entry in self.entries.iter() {
+            (entry.node, entry.boot_nonce, entry.is_online(), entry.follows).hash(&mut hasher);
+        }
+        hasher.finish()
     }
 
     /// The primary of a group, or the node that is about to become it.

@@ -46,7 +46,11 @@ async fn repeat(node: &Node, work: impl AsyncFn()) {
 }
 
 async fn send_verdicts(node: &Node, cluster: &Cluster, links: &Links) {
-    node.pops.with(|queue| queue.expire(links.now_ms()));
+    let roster_digest = cluster.directory.read(|listings| listings.roster_digest);
+    node.pops.with(|queue| {
+        queue.expire(links.now_ms());
+        queue.note_roster(roster_digest);
+    });
     let owners = cluster.slot_table.owners();
     for name in node.pops.with(|queue| queue.groups()) {
         let group = match owners.groups.iter().position(|known| *known == name) {
