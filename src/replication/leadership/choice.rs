@@ -158,7 +158,7 @@ impl Leadership {
         self.drop_unused_voters(choice, &peers);
         let followers = self.count_followers(&peers, facts, now);
         self.role.set_followers(followers);
-        self.follow(choice.filter(|it| it.node != me), &peers, now);
+        self.follow(choice.filter(|it| it.node != me), &peers);
         // This node claims to be the primary as soon as its tenure is established. Without that
         // claim, its followers could choose another node before they have confirmed its replies.
         let is_established = self.quorum.tenure.as_ref().is_some_and(Tenure::is_established);
@@ -218,17 +218,15 @@ impl Leadership {
     }
 
     /// Tells commands where to forward requests for a `primary` that is another node.
-    fn follow(&mut self, primary: Option<Choice>, peers: &[&RosterEntry], now: Now) {
+    fn follow(&mut self, primary: Option<Choice>, peers: &[&RosterEntry]) {
         let primary = primary.filter(|_| self.settings.is_wanted);
-        let (node, next_hop) =
-            (primary.map(|it| it.node), primary.map(|it| Election::next_hop(it, peers)));
-        self.relayed_ms = (next_hop != node).then(|| self.relayed_ms.unwrap_or(now.mono_ms));
-        if self.relayed_ms.is_some() {
+        if primary.is_some_and(|it| Election::is_cut_off_from(it, peers)) {
             // The primary may take this node for dead, and then waits for its lease no more (D3).
             self.role.end_read_lease();
             self.quorum.follower.iter_mut().for_each(Follower::drop_leases);
         }
-        self.role.set_followed(if self.uses_relay(now) { next_hop } else { node });
+        let node = primary.map(|it| it.node);
+        self.role.set_followed(node);
         if std::mem::replace(&mut self.review.logged_primary, node) != node
             && let Some(node) = node
         {
@@ -260,8 +258,7 @@ impl Leadership {
         facts: Facts,
         now: Now,
     ) {
-        self.review.has_silent_peer = others.iter().any(|it| it.contact == Contact::Silent)
-            || self.relayed_ms.is_some() && !self.uses_relay(now);
+        self.review.has_silent_peer = others.iter().any(|it| it.contact == Contact::Silent);
         self.quorum.majorities = self.majorities(facts);
         let (settings, notice) = (facts.settings(), self.notices.latest());
         let name = (settings.node, &*settings.group);

@@ -69,8 +69,6 @@ pub struct Leadership {
     levels: KeyLevels,
     /// When this node last was the primary of a majority, or heard from the primary.
     served_ms: MonoMs,
-    /// Since when this node can reach its primary only through a peer, if that is so.
-    relayed_ms: Option<MonoMs>,
     role: Arc<PrimaryRole>,
     roster: Roster,
     review: Review,

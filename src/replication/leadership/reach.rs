@@ -12,11 +12,6 @@ use headcount_base::MonoMs;
 const UNSERVED_MS: u64 = 1_800;
 /// A primary is silent after it has missed two heartbeats.
 const SILENT_MS: u64 = 1_000;
-/// Requests go through a peer only after the link to the primary has been down for this long. By
-/// then a node that was stalled has reconnected, so that its replies wait for its own copy (D2). If
-/// the primary has failed, the peer has noticed that, too. If only the link has fallen silent, the
-/// requests that were sent on it have been given up.
-const RELAY_DELAY_MS: u64 = 500;
 
 impl Leadership {
     /// Publishes whether this node is unserved. A node that knows that it has no majority is
@@ -36,11 +31,6 @@ impl Leadership {
         if self.role.is_unserved() { MonoMs::NEVER } else { self.served_ms + UNSERVED_MS }
     }
 
-    /// Whether this node's requests for the primary go through a peer.
-    pub(super) fn uses_relay(&self, now: Now) -> bool {
-        self.relayed_ms.is_some_and(|since_ms| now.mono_ms >= since_ms + RELAY_DELAY_MS)
-    }
-
     /// The last sign that a primary works, besides the arrival of a probe.
     fn last_served_ms(&self, facts: Facts, now: Now) -> MonoMs {
         let followed = self.role.followed().and_then(|node| facts.peers.get(&node));
@@ -48,7 +38,6 @@ impl Leadership {
             _ if !facts.is_serving || !self.settings.is_wanted => now.mono_ms,
             (Some(tenure), _) if tenure.confirmed() > 0 => tenure.confirmed_ms(),
             (None, _) if self.role.is_held() => now.mono_ms,
-            (_, Some(relay)) if self.uses_relay(now) => relay.heard_ms().unwrap_or_default(),
             (_, Some(peer)) if peer.is_up() => self.last_sign_of(peer).unwrap_or_default(),
             _ => MonoMs::ZERO,
         }

@@ -109,13 +109,12 @@ impl Election {
         best(direct().filter(is_better)).or(Some(first))
     }
 
-    /// The node to which requests for a primary go: that node, or a peer that is connected to it.
-    pub(crate) fn next_hop(primary: Choice, peers: &[&RosterEntry]) -> NodeId {
-        let relays = |(peer, choice): &(&RosterEntry, Choice)| {
+    /// Whether this node has lost its link to a primary that one of its peers still reaches.
+    pub(crate) fn is_cut_off_from(primary: Choice, peers: &[&RosterEntry]) -> bool {
+        let reaches = |(peer, choice): (&RosterEntry, Choice)| {
             peer.is_online() && choice.node == primary.node && choice.contact == Contact::Connected
         };
-        let relay = connected_choices(peers).find(relays);
-        relay.filter(|_| primary.contact != Contact::Connected).map_or(primary.node, |it| it.0.node)
+        primary.contact != Contact::Connected && connected_choices(peers).any(reaches)
     }
 
     /// Records the choice of the node `me`, and whether it `serves` as the primary.

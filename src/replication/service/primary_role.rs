@@ -104,8 +104,7 @@ impl PrimaryRole {
         self.confirmations.decided() + self.unserved_changes.load(SeqCst)
     }
 
-    /// The primary if that is another node or, while the network link to it is broken, a peer that
-    /// forwards to it.
+    /// The primary, if that is another node.
     pub fn followed(&self) -> Option<NodeId> {
         Some(self.followed.load(SeqCst)).filter(|node| *node != 0).map(NodeId::new)
     }

@@ -52,8 +52,10 @@ fn elements_return_to_their_places_although_the_link_stays_cut() {
     pipeline(producer, &fill);
     await_blocked(&cluster, 0, 0);
     cluster.between(&[0], &[2], Way::Reset);
-    eventually("the elements are back", || last(producer, &read) == expected);
     workers.iter_mut().for_each(|worker| assert_eq!(reply(worker), "(closed)"));
+    // The verdicts arrive through a tunnel.
+    cluster.network.set(0, 1, Way::Open);
+    eventually("the elements are back", || last(producer, &read) == expected);
 }
 
 #[test]
@@ -71,6 +73,23 @@ fn a_worker_whose_node_was_cut_off_gets_each_job_once() {
     await_online(cluster.heal());
     assert_eq!(reply(worker), "1) \"l\"\n2) \"second\"");
     assert_eq!(call(worker, "BRPOP l 0.3"), "(nil)");
+}
+
+#[test]
+fn a_job_returns_although_the_successor_was_killed_before_it_had_the_pop() {
+    let mut cluster = start("yes");
+    let ([worker], old) = (&mut block(&cluster, ["BRPOP l 0"]), &mut producer(&cluster, 0));
+    cluster.between(&[0], &[1, 2], Way::Silent);
+    send(old, &["LPUSH l job"]);
+    await_blocked(&cluster, 0, 0);
+    cluster.between(&[0], &[1, 2], Way::Reset);
+    assert_eq!(reply(worker), "(closed)");
+    let observer = &mut producer(&cluster, 2);
+    // Node 2 sends its verdict to the successor while this waits.
+    eventually("there is a successor", || call(observer, "BRPOP none 1") == "(nil)");
+    cluster.kill(1);
+    cluster.heal();
+    eventually("the job is back", || call(observer, "LRANGE l 0 -1") == "1) \"job\"");
 }
 
 #[test]
@@ -110,11 +129,10 @@ fn the_primary_pops_nothing_for_a_node_that_is_offline() {
     // The link, which node 2 has dialled, stays open.
     cluster.network.set(0, 2, Way::Reset);
     let primary = &mut producer(&cluster, 0);
-    eventually("the request comes through node 1", || {
-        let clients = last(primary, &["READONLY", "CLIENT LIST"]);
-        clients.lines().any(|it| it.contains("node-00000002") && it.contains("cmd=brpop"))
-    });
-    call(primary, "LPUSH l job");
+    eventually("node 2 is offline", || !cluster.peer(0, 2).contains(",link=up,"));
+    await_blocked(&cluster, 0, 0);
+    assert_eq!(pipeline(primary, &["LPUSH l job", "LLEN l"]), ["(integer) 1"; 2]);
+    cluster.heal();
     assert_eq!(reply(worker), "1) \"l\"\n2) \"job\"");
 }
 

@@ -74,6 +74,23 @@ fn a_follower_that_is_silent_stops_no_decision() {
     cluster.heal().converge();
 }
 
+/// Node 2 reaches node 1, but node 1 carries no tunnel to the primary.
+#[test]
+fn a_connection_keeps_its_order_on_a_node_that_has_no_way_to_the_primary() {
+    let cluster = start(3, &[]);
+    let client = &mut cluster.server(2).connect();
+    cluster.refuse_dials_of(0);
+    cluster.network.set(1, 0, Way::NoNew);
+    cluster.between(&[0], &[2], Way::Reset);
+    eventually("the link is down", || cluster.peer(2, 0).contains(",link=down,"));
+    for _ in 0..50 {
+        let replies = ["INCR n", "SET n 5", "INCR n", "GET n"].map(|it| call(client, it));
+        assert_eq!(replies[1..], ["OK", "(integer) 6", "\"6\""]);
+    }
+    cluster.heal().converge();
+    assert_eq!(call(&mut cluster.server(0).connect(), "GET n"), "\"6\"");
+}
+
 #[test]
 fn the_last_of_three_nodes_counts_and_keeps_sessions() {
     let mut cluster = start(3, &[]);

@@ -11,6 +11,8 @@ pub const HEALING_MS: u64 = 3_000;
 pub const BLIP_MS: u64 = 800;
 /// The time in which the others have to replace a silent primary.
 const FAILOVER_MS: u64 = 7_500;
+/// The time in which two nodes have to find a way around a link that has fallen silent.
+const DETOUR_MS: u64 = 3_000;
 /// A node with slower links than this has to be left behind, if the others are a majority.
 pub const BEARABLE_MS: u64 = 150;
 
@@ -64,10 +66,11 @@ impl Trouble {
                 (is_pair || lacks_primary || is_hit && self.fault != Fault::Freeze, is_hit)
             }
             Fault::Isolate(_) => (is_pair || is_hit, is_hit),
-            Fault::Cut(other, _) => {
+            Fault::Cut(other, way) => {
                 let ends = [self.at, other % nodes];
                 let is_end = ends.contains(&node) && node != self.primary;
-                (is_pair || is_end && ends.contains(&self.primary), is_end)
+                let lacks_way = way == Way::Silent && self.meets(span, DETOUR_MS);
+                (is_pair || is_end && ends.contains(&self.primary) && lacks_way, is_end)
             }
             other => unreachable!("no schedule has {other:?}"),
         };

@@ -26,6 +26,22 @@ pub enum Way {
     Reset,
 }
 
+/// A forwarding link from one machine to another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Link {
+    from: usize,
+    to: usize,
+    /// The machine that carries the link's tunnel, and its boot.
+    relay: Option<(usize, u32)>,
+}
+
+impl Link {
+    /// The same link as its replies pass it.
+    pub fn reversed(self) -> Link {
+        Link { from: self.to, to: self.from, ..self }
+    }
+}
+
 /// What a server keeps beside its engine.
 #[derive(Default)]
 pub struct Server {
@@ -62,10 +78,11 @@ impl DerefMut for Cluster {
 impl Cluster {
     pub fn new(seed: u64, directives: &str, delay_max_ms: u64) -> Cluster {
         fix_hash_seed();
-        let hardware = Hardware { write_ms: SYNC_MS, ..Hardware::default() };
+        let hardware = Hardware { write_ms: SYNC_MS, counts_memory: false, ..Hardware::default() };
         let setting =
             Setting { delay_ms: (1, delay_max_ms), ..Setting::shipped(0, directives, hardware) };
-        let world = World::new(&Plan::fixed(setting, seed, &[]), false);
+        let mut world = World::new(&Plan::fixed(setting, seed, &[]), false);
+        world.has_tunnels = true;
         let random = Random::new(seed, 1);
         Cluster { world, servers: Vec::new(), executions: 0, random, delay_max_ms }
     }
@@ -143,6 +160,23 @@ impl Cluster {
         }
     }
 
+    /// The link that a machine opens now. It takes the relay of that machine's connection.
+    pub fn link(&self, from: usize, to: usize) -> Link {
+        let member = self.roster(from).and_then(|it| it.member(NodeId::new(to as u32 + 1)));
+        let relay = member.and_then(|it| it.tunnel.as_ref()).map(|it| it.relay.get() as usize - 1);
+        Link { from, to, relay: relay.map(|at| (at, self.servers[at].boots)) }
+    }
+
+    pub fn way_of(&self, Link { from, to, relay }: Link) -> Way {
+        let Some((at, boot)) = relay else { return self.way(from, to) };
+        match self.way(from, at) {
+            Way::Open if !self.runs((at, boot)) => Way::Reset,
+            Way::Open if !self.is_awake(at) => Way::Silent,
+            Way::Open => self.way(at, to),
+            way => way,
+        }
+    }
+
     pub fn set_way(&mut self, a: usize, b: usize, way: Way) {
         self.network.mend(a, b);
         match way {
@@ -155,10 +189,16 @@ impl Cluster {
         }
     }
 
-    /// Draws the time that a request or reply takes from one machine to another.
-    pub fn delay_ms(&mut self, from: usize, to: usize) -> u64 {
-        self.random.between(1, self.delay_max_ms)
-            + self.network.ways_ms.get(&(from, to)).unwrap_or(&0)
+    /// Draws the time that a request or reply takes on a link.
+    pub fn delay_ms(&mut self, Link { from, to, relay }: Link) -> u64 {
+        let mut leg_ms = |from: usize, to: usize| {
+            self.random.between(1, self.delay_max_ms)
+                + self.network.ways_ms.get(&(from, to)).unwrap_or(&0)
+        };
+        match relay {
+            Some((at, _)) => leg_ms(from, at) + leg_ms(at, to),
+            None => leg_ms(from, to),
+        }
     }
 
     /// Advances to the next event, but not beyond `until_ms`.

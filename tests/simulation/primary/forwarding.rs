@@ -1,7 +1,7 @@
 //! Carries requests, replies and the verdicts on pops between machines. What follows a failure is
 //! decided by `replication::forwarding`, as in the server.
 
-use super::cluster::{Cluster, Way};
+use super::cluster::{Cluster, Link, Way};
 use super::commands::{Command, number};
 use super::requests::{Caller, Outcome, Request, Stage};
 use super::work::Work;
@@ -21,6 +21,7 @@ const SEARCH_MS: u64 = 8_000;
 pub struct Hop {
     pub at: (usize, u32),
     to: (usize, u32),
+    link: Link,
     target: Target,
     retries: Retries,
 }
@@ -30,10 +31,10 @@ impl Hop {
     fn is_broken(&self, world: &Cluster) -> bool {
         let peer = || world.roster(self.at.0)?.member(NodeId::new(self.to.0 as u32 + 1));
         let is_lost = || peer().is_none_or(|it| it.contact == Contact::Lost);
-        let has_ended = match world.way(self.at.0, self.to.0) {
+        let has_ended = match world.way_of(self.link) {
             Way::Reset => true,
             Way::Open => !world.runs(self.to) || is_lost(),
-            Way::Silent => is_lost(),
+            Way::Silent => is_lost() || world.link(self.at.0, self.to.0) != self.link,
         };
         has_ended && world.runs(self.at) && world.is_awake(self.at.0)
     }
@@ -42,8 +43,8 @@ impl Hop {
 impl<W: Work> Request<W> {
     /// Whether the machine that has the request knows that its channel was closed.
     pub fn is_cancelled(&self, world: &Cluster) -> bool {
-        self.closing.is_some_and(|(by, arrives_ms)| {
-            world.now_ms >= arrives_ms && world.way(by, self.at.0) == Way::Open
+        self.closing.is_some_and(|(link, arrives_ms)| {
+            world.now_ms >= arrives_ms && world.way_of(link) == Way::Open
         })
     }
 
@@ -63,16 +64,16 @@ impl<W: Work> Request<W> {
         let has_arrived = world.now_ms >= self.arrives_ms
             && world.runs(self.at)
             && world.is_awake(self.at.0)
-            && self.from.is_none_or(|from| world.way(from, self.at.0) == Way::Open);
-        if has_arrived && self.from.take().is_some() && matches!(self.stage, Stage::Returning(_)) {
+            && self.link.is_none_or(|link| world.way_of(link) == Way::Open);
+        if has_arrived && self.link.take().is_some() && matches!(self.stage, Stage::Returning(_)) {
             self.path.pop();
         }
         has_arrived
     }
 
-    fn send_to(&mut self, world: &mut Cluster, to: (usize, u32), pause_ms: u64) {
-        let delay_ms = world.delay_ms(self.at.0, to.0);
-        (self.from, self.at, self.search) = (Some(self.at.0), to, None);
+    fn send_to(&mut self, world: &mut Cluster, to: (usize, u32), link: Link, pause_ms: u64) {
+        let delay_ms = world.delay_ms(link);
+        (self.link, self.at, self.search) = (Some(link), to, None);
         self.arrives_ms = world.now_ms + pause_ms + delay_ms;
     }
 
@@ -89,7 +90,10 @@ impl<W: Work> Request<W> {
             return refused;
         };
         let to = node.map(|id| id.get() as usize - 1).map(|at| (at, world.servers[at].boots));
-        let hop = to.map(|to| Hop { at: self.at, to, target, retries: self.retries });
+        let hop = to.map(|to| {
+            let link = world.link(self.at.0, to.0);
+            Hop { at: self.at, to, link, target, retries: self.retries }
+        });
         let hop = hop.filter(|hop| !hop.is_broken(world));
         let sending = node.filter(|_| hop.is_some()).and_then(|it| self.begin_sending(world, it));
         let Some(hop) = hop.filter(|_| sending.is_none()) else {
@@ -106,7 +110,7 @@ impl<W: Work> Request<W> {
         if self.path.is_empty() && self.command.blocks() {
             self.pop_ticket = Some(world.random.next());
         }
-        self.send_to(world, hop.to, pause_ms);
+        self.send_to(world, hop.to, hop.link, pause_ms);
         self.retries = Retries::default();
         self.path.push(hop);
         None
@@ -116,7 +120,7 @@ impl<W: Work> Request<W> {
     pub fn send_back(&mut self, world: &mut Cluster, outcome: Option<Outcome>) -> Option<Stage> {
         match (self.path.last(), outcome) {
             _ if self.caller != Caller::Client => self.end(world, Outcome::Closed),
-            (Some(hop), _) => self.send_to(world, hop.at, 0),
+            (Some(hop), _) => self.send_to(world, hop.at, hop.link.reversed(), 0),
             (None, Some(outcome)) => self.end(world, outcome),
             (None, None) => {
                 self.give_verdict(world, true);
@@ -148,10 +152,10 @@ impl<W: Work> Request<W> {
         let index = self.path.iter().position(has_ended);
         let index = index.filter(|_| self.caller == Caller::Client)?;
         let mut orphan = self.clone();
-        let Hop { at, to, target, mut retries } = self.path.drain(index..).next()?;
+        let Hop { at, to, link, target, mut retries } = self.path.drain(index..).next()?;
         let has_stopped = !world.runs(to) && world.nodes[to.0].stops_ms.is_some();
         let is_unread =
-            has_stopped && self.at == to && self.from == Some(at.0) && self.executed.is_none();
+            has_stopped && self.at == to && self.link == Some(link) && self.executed.is_none();
         let end = if is_unread { ChannelEnd::Closed } else { ChannelEnd::Broken };
         let unanswered = match &self.command {
             it if it.blocks() => {
@@ -162,7 +166,7 @@ impl<W: Work> Request<W> {
         };
         let step = retries.channel_ended(end, unanswered, MonoMs::new(world.now_ms), SEARCH_MS);
         (self.at, self.retries, self.arrives_ms) = (at, retries, world.now_ms);
-        (self.from, self.search, self.executed) = (None, None, None);
+        (self.link, self.search, self.executed) = (None, None, None);
         (self.has_counts, self.written) = (false, None);
         (self.stage, orphan.caller) = match step {
             RetryStep::Resend { pause_ms, search } => {
@@ -177,7 +181,7 @@ impl<W: Work> Request<W> {
             RetryStep::Unblock | RetryStep::LoseWatch => unreachable!("no client asks for these"),
         };
         if W::IS_BY_CLASS {
-            orphan.closing = Some((at.0, world.now_ms + world.delay_ms(at.0, to.0)));
+            orphan.closing = Some((link, world.now_ms + world.delay_ms(link)));
         }
         Some(orphan)
     }
@@ -190,12 +194,17 @@ pub fn settle_pops(world: &mut Cluster, at: usize) -> Vec<Request> {
     else {
         return Vec::new();
     };
+    if !world.servers[at].pops.is_empty() {
+        let digest = world.process(at).engine.leadership.roster().digest();
+        world.servers[at].pops.note_roster(digest);
+    }
     for group in world.servers[at].pops.groups() {
         let node = match group == world.nodes[at].group {
             true => role.followed(),
             false => world.roster(at).and_then(|it| it.first_of(&group, RosterEntry::is_online)),
         };
-        let is_reached = |to: &usize| world.way(at, *to) == Way::Open && world.is_awake(*to);
+        let is_reached =
+            |to: &usize| world.way_of(world.link(at, *to)) == Way::Open && world.is_awake(*to);
         let Some(to) = node.map(|id| id.get() as usize - 1).filter(is_reached) else { continue };
         let verdicts = world.servers[at].pops.verdicts(&group);
         verdicts

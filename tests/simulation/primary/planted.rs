@@ -5,9 +5,11 @@ use super::commands::Command::{Get, Incr, Pop};
 use super::jobs::Case;
 use super::moves::{hand_over_with, lose_primary};
 use super::run::Fault::{self, Cut, Isolate, Join, Kill, Recover, SetClock};
+use super::run::Run;
 use super::schedules::Step::{Burst, On, OnId, Pass};
 use super::schedules::{Profile, Step};
 use headcount_base::planted::{Bug, plant};
+use std::collections::BTreeSet;
 
 /// The seeds vary the cluster and the requests. The first machine is the primary.
 fn assert_found(bug: Bug, profile: Profile, steps: &[&[Step]]) {
@@ -27,7 +29,15 @@ fn after(at: usize, fault: Fault, ms: u64) -> [Step; 6] {
 
 #[test]
 fn a_second_primary_after_one_broken_link_is_found() {
-    assert_found(Bug::PeersChoiceIgnored, Profile::Available, &[&after(0, Cut(1, Silent), 15_000)]);
+    let count_primaries = |bug| {
+        plant(bug);
+        let mut run = Run::start(0, &["main"; 3], "primary-quorum no", 1);
+        run.world.has_tunnels = false;
+        run.apply(Cut(1, Silent), 0);
+        run.pass(15_000);
+        BTreeSet::from_iter((0..3).map(|at| run.world.primary_at(at))).len()
+    };
+    assert_eq!([Some(Bug::PeersChoiceIgnored), None].map(count_primaries), [2, 1]);
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Executes a request on the node that has it, or decides by the real routing where it goes.
 
-use super::cluster::Cluster;
+use super::cluster::{Cluster, Link};
 use super::commands::{Command, PREFIX, Reply};
 use super::forwarding::Hop;
 use super::waits::DrainWait;
@@ -82,8 +82,8 @@ pub struct Request<W = Command> {
     pub at: (usize, u32),
     /// When the request arrives at that machine, or its pause ends.
     pub arrives_ms: u64,
-    /// The machine that it comes from, until it has arrived.
-    pub from: Option<usize>,
+    /// The link on which the request travels, until it has arrived.
+    pub link: Option<Link>,
     pub retries: Retries,
     pub search: Option<TargetSearch>,
     /// The machines that have forwarded the request, beginning with the client's.
@@ -98,8 +98,8 @@ pub struct Request<W = Command> {
     pub written: Option<Written>,
     /// The drain of the client's node that has the last write of the same connection.
     pub earlier_drain: Option<u64>,
-    /// The machine that has closed the channel, and when word of that can reach the next one.
-    pub closing: Option<(usize, u64)>,
+    /// The link whose origin has closed the channel, and when word of that can reach its target.
+    pub closing: Option<(Link, u64)>,
 }
 
 impl<W: Work> Request<W> {
@@ -115,7 +115,7 @@ impl<W: Work> Request<W> {
             stage: Stage::Routing,
             at: (at, world.servers[at].boots),
             arrives_ms: 0,
-            from: None,
+            link: None,
             retries: Retries::default(),
             search: None,
             path: Vec::new(),

@@ -76,7 +76,7 @@ fn an_outage_below_the_timeout_changes_nothing() {
 }
 
 #[test]
-fn a_third_node_forwards_around_a_broken_link() {
+fn requests_take_a_tunnel_around_a_broken_link() {
     for (other, way) in [(1, Way::Silent), (2, Way::Silent), (1, Way::Reset), (2, Way::Reset)] {
         in_both_modes(|run| {
             run.suffer(Fault::Cut(other, way), 0, 12_000);

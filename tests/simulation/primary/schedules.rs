@@ -50,6 +50,8 @@ impl Profile {
         };
         let mut run = Run::start(seed, groups, directives, random.pick(&[1, 5, 40]));
         (run.pause_ms, run.has_only_jobs) = (Some(random.pick(&[40, 150])), self == Profile::Jobs);
+        // Where any faults may come at once, the failure of all tunnels is one of them.
+        run.world.has_tunnels = matches!(self, Profile::Jobs | Profile::Available) || seed % 2 == 1;
         run
     }
 

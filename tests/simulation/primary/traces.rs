@@ -4,7 +4,6 @@
 use super::cluster::Way;
 use super::commands::Command as Request;
 use super::run::{Fault, Run};
-use headcount_base::NodeId;
 use headcount_replication::forwarding::Class;
 use headcount_replication::message::{ControlMessage, KIND_BATCH, KIND_CONTROL, KIND_STATES};
 use headcount_replication::{Packet, PeerFrame, PrimaryRoute, QuorumMessage};
@@ -36,14 +35,15 @@ impl Cluster {
         let world = &self.run.world;
         let role = |at: usize| {
             let route = world.role(at)?.route(Class::Decision, 0, world.now(at).mono_ms);
-            let primary = world.primary_at(at)? as u32 + 1;
+            world.primary_at(at)?;
             let text = match route {
                 PrimaryRoute::Here | PrimaryRoute::Local => "executes commands".to_owned(),
                 PrimaryRoute::Wait => "lets commands wait".to_owned(),
-                PrimaryRoute::Forward(next) if next == NodeId::new(primary) => {
-                    format!("follows n{primary}")
+                PrimaryRoute::Forward(primary) => {
+                    let member = world.roster(at)?.member(primary)?;
+                    let relay = member.tunnel.as_ref().map(|it| format!(" through n{}", it.relay));
+                    format!("follows n{primary}{}", relay.unwrap_or_default())
                 }
-                PrimaryRoute::Forward(next) => format!("follows n{primary} through n{next}"),
                 PrimaryRoute::NoQuorum | PrimaryRoute::NoReplicas => "refuses commands".to_owned(),
             };
             Some(format!("n{} {text}", at + 1))

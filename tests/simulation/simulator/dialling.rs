@@ -16,8 +16,7 @@ impl World {
         let now = self.now(index);
         let Some(process) = &mut self.nodes[index].process else { return };
         let dials = process.engine.dials(now);
-        let has_tunnels = !self.plan.setting.regions.is_empty();
-        let tunnels = if has_tunnels { process.engine.due_tunnels(now) } else { Vec::new() };
+        let tunnels = if self.has_tunnels { process.engine.due_tunnels(now) } else { Vec::new() };
         dials.iter().for_each(|dial| self.dial(index, &dial.address, None));
         tunnels.into_iter().for_each(|tunnel| self.ask_relay(index, tunnel));
     }
@@ -35,8 +34,8 @@ impl World {
             self.operate(index, |engine, _, _| engine.peers.note_failed_tunnel(&tunnel));
             return;
         };
-        let (now, is_reached) =
-            (self.now(node), !self.is_paused(node) && !self.network.is_cut(index, node));
+        let is_broken = self.network.is_cut(index, node) || self.network.is_rejected(index, node);
+        let (now, is_reached) = (self.now(node), !self.is_paused(node) && !is_broken);
         let relay = self.nodes[node]
             .process
             .as_mut()
@@ -93,12 +92,12 @@ impl World {
         }
         let (greeting, is_tunnel) = (connection.greeting.clone(), connection.relay.is_some());
         let (now, now_ms) = (self.now(to), self.now_ms);
-        let address = connection.address.clone();
+        let (address, mut hops) = (connection.address.clone(), connection.hops_from(Side::Dialler));
         let delay_ms = self.network.greeting_ms(connection_id, Side::Dialler);
         // A node that is leaving accepts no connections.
         let is_vacant = self.nodes[to].is_gone
             || self.nodes[to].address() != address
-            || self.network.is_rejected(from, to);
+            || hops.any(|(a, b)| self.network.is_rejected(a, b));
         let Some(process) = self.nodes[to].process.as_mut().filter(|_| !is_vacant) else {
             if !self.is_watched() && !is_tunnel {
                 self.operate(from, |engine, _, _| engine.peers.note_vacant(&address));

@@ -35,7 +35,9 @@ impl World {
             Fault::Split { side } => self.split(side),
             Fault::Reject { a, b } => {
                 self.network.reject(a, b);
-                return self.fault(Fault::Reset { a, b });
+                for connection_id in self.network.connections_over(a, b) {
+                    self.reset(connection_id);
+                }
             }
             Fault::Heal => self.network.heal(),
             Fault::Reset { a, b } => {

@@ -153,6 +153,9 @@ impl Network {
 
     /// Whether what one side of a connection sends does not get through.
     pub fn is_cut_from(&self, connection_id: ConnectionId, side: Side) -> bool {
+        if self.cuts.is_empty() {
+            return false;
+        }
         let hops = self.connections.get(&connection_id).map(|it| it.hops_from(side));
         hops.into_iter().flatten().any(|hop| self.cuts.contains(&hop))
     }
@@ -356,6 +359,13 @@ impl Network {
             .collect()
     }
 
+    /// The connections that pass the link between two nodes.
+    pub fn connections_over(&self, a: NodeIndex, b: NodeIndex) -> Vec<ConnectionId> {
+        let passes =
+            |it: &Connection| it.hops_from(Side::Dialler).any(|it| it == (a, b) || it == (b, a));
+        self.connections.iter().filter(|(_, it)| passes(it)).map(|(id, _)| *id).collect()
+    }
+
     /// Connections between two nodes in either direction.
     pub fn connections_between(&self, a: NodeIndex, b: NodeIndex) -> Vec<ConnectionId> {
         let is_one =
@@ -398,7 +408,7 @@ impl Connection {
     }
 
     /// The links that what one side sends has to pass.
-    fn hops_from(&self, side: Side) -> impl Iterator<Item = (NodeIndex, NodeIndex)> + use<> {
+    pub fn hops_from(&self, side: Side) -> impl Iterator<Item = (NodeIndex, NodeIndex)> + use<> {
         let (from, to) = (self.node(side), self.node(side.other()));
         let relay = self.relay.as_ref().map(|relay| relay.node);
         [(from, relay.unwrap_or(to))].into_iter().chain(relay.map(|relay| (relay, to)))

@@ -187,7 +187,8 @@ impl Node {
         if setting.durable && self.disk.is_none() {
             self.disk = Some(Disk::new(random.next()));
         }
-        let account = if is_sound { Account::open(self.index) } else { Account::default() };
+        let is_counted = setting.hardware.is_some_and(|it| it.counts_memory);
+        let account = if is_counted { Account::open(self.index) } else { Account::default() };
         let charge = account.charge();
         let keyspace =
             Keyspace::new(DATABASES, replica, ChangeHistory::Replicated, now.wall_ms.get());

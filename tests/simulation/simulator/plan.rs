@@ -23,8 +23,7 @@ pub struct Setting {
     pub nodes: usize,
     /// The group of each node, as an index into `GROUPS`.
     pub groups: Vec<usize>,
-    /// The region of each node; empty if the nodes have none. Only nodes with regions open tunnels,
-    /// so that the other runs have links which stay broken.
+    /// The region of each node; empty if the nodes have none.
     pub regions: Vec<u64>,
     /// What the network takes between two regions beyond its usual delay.
     pub far_ms: u64,
@@ -82,6 +81,8 @@ pub struct Hardware {
     /// The time that passes on the nodes' clocks in each second of the run. All nodes sleep through
     /// what exceeds a second, because idle days would take too long to simulate.
     pub second_ms: u64,
+    /// Whether the memory of each node is counted, which `maxmemory` needs. It slows a run down.
+    pub counts_memory: bool,
 }
 
 /// A command or a fault, and the time at which it happens.

@@ -20,6 +20,7 @@ pub fn config_of(directives: &str) -> Config {
 impl Default for Hardware {
     fn default() -> Hardware {
         Hardware {
+            counts_memory: true,
             bytes_per_ms: 100_000,
             write_ms: 0,
             merge_us_per_kb: 0,

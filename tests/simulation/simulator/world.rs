@@ -94,6 +94,9 @@ pub struct World {
     events: u64,
     pub nodes: Vec<Node>,
     pub network: Network,
+    /// Whether the nodes open tunnels, as servers do. Without tunnels a cut link stays broken, which
+    /// is the harder case for replication. Unless a test sets this, only nodes in regions open them.
+    pub has_tunnels: bool,
     pub history: History,
     pub boots: Vec<Boot>,
     pub memories: Vec<MemoryFate>,
@@ -142,6 +145,7 @@ impl World {
             events: 0,
             nodes,
             network: Network::new(plan.seed, &plan.setting),
+            has_tunnels: !plan.setting.regions.is_empty(),
             history: History::default(),
             boots: Vec::new(),
             memories: Vec::new(),
