@@ -121,6 +121,18 @@ fn a_script_is_killed_through_any_node() {
         assert_eq!(call(&mut killing[other], "SCRIPT KILL"), "OK");
         assert_error(&reply(&mut looping[node]), "ERR Script killed");
     }
+    send(&mut looping[0], &["EVAL \"redis.call('INCR', 'n') while true do end\" 0"]);
+    eventually("the script runs", || call(&mut killing[0], "PING").contains("BUSY"));
+    assert_error(&call(&mut killing[1], "SCRIPT KILL"), "UNKILLABLE");
+}
+
+#[test]
+fn a_script_kill_names_the_node_that_it_cannot_ask() {
+    let mut cluster = start(3, &[]);
+    cluster.kill(2);
+    let refusal = call(&mut cluster.server(1).connect(), "SCRIPT KILL");
+    assert_error(&refusal, "NOTBUSY");
+    assert!(refusal.contains("Node 00000003") && !refusal.contains("00000001"), "{refusal}");
 }
 
 #[test]

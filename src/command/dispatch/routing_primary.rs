@@ -68,9 +68,9 @@ impl Batch<'_, '_> {
     #[inline]
     fn is_tracked_on_primary(&self, session: &Session) -> bool {
         session.remembers()
-            && session.client.tracking().is_some_and(|options| options.no_loop)
             && self.node.single_server.is_on()
             && self.follows_primary(session)
+            && session.client.tracking().is_some_and(|options| options.no_loop)
     }
 
     /// Whether this node may still execute a request whose keys it has locked.

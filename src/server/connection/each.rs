@@ -47,18 +47,11 @@ impl Connection<'_> {
         if closes { Err(self.close().await) } else { Ok(()) }
     }
 
-    /// Sends SCRIPT KILL or FUNCTION KILL to the other nodes. The reply is OK if one has killed its
-    /// script, and otherwise the refusal of one that runs a script.
+    /// Sends SCRIPT KILL or FUNCTION KILL to the other nodes.
     pub(super) async fn await_kill(&mut self, request: &Words, silent: bool) -> Result<(), End> {
         let me = self.shared.node.keyspace.me().node_id();
         let outcomes = self.ask_nodes(request, |node| node != me).await?;
-        let is_refusal = |text: &String| {
-            !ErrorCode::NotBusy.matches(text) && ![UNREACHED, SILENT].contains(&text.as_str())
-        };
-        let outcomes = outcomes.into_iter().map(|(_, outcome)| outcome.map(drop));
-        let of_scripts = outcomes.filter(|outcome| outcome.as_ref().err().is_none_or(is_refusal));
-        let outcome = of_scripts.min_by_key(Result::is_err);
-        self.send_outcome(outcome.unwrap_or_else(|| Err(NOT_BUSY.to_owned())), silent).await
+        self.send_outcome(summary_of_kill(outcomes), silent).await
     }
 
     /// Returns the outcome of a request on each node that `is_meant` selects, with the node's id.
@@ -120,6 +113,23 @@ fn join(replies: &[Vec<u8>], out: &mut ReplyWriter<'_>) {
         (_, Some(text)) => out.verbatim(b"txt", &text),
         _ => out.written(replies.iter().min_by_key(|it| is_error(it)).map_or(&[], Vec::as_slice)),
     }
+}
+
+/// Succeeds if a node has killed its script. Otherwise the error is the refusal of a node that runs
+/// a script, or NOTBUSY with the nodes that have given no reply.
+fn summary_of_kill(outcomes: Vec<(NodeId, Outcome)>) -> Result<(), String> {
+    let (mut refusal, mut not_busy) = (None, NOT_BUSY.to_owned());
+    for (node, outcome) in outcomes {
+        match outcome {
+            Ok(_) => return Ok(()),
+            Err(why) if why == UNREACHED || why == SILENT => {
+                not_busy += &format!(" Node {node:08x} {why}, and may run one.");
+            }
+            Err(text) if ErrorCode::NotBusy.matches(&text) => {}
+            Err(text) => refusal = Some(text),
+        }
+    }
+    Err(refusal.unwrap_or(not_busy))
 }
 
 /// Derives the reply from the outcomes on all nodes, of which this one is the first.

@@ -27,7 +27,8 @@ pub(super) const UNKNOWN: &str = "UNKNOWN the node that has the keys has not ans
 const CIRCLING: &str = "the nodes disagree on which of them has the keys";
 
 /// Why a request could not follow the earlier ones of its client.
-const LACKS_WRITES: &str = "the primary has not received the earlier writes of this connection";
+const LACKS_WRITES: &str =
+    "the primary still lacks the earlier writes of this connection, so try again";
 
 /// A channel on which the client's requests are forwarded. The target keeps the client's state as
 /// long as the channel is open.
