@@ -52,7 +52,7 @@ fn a_connection_sees_its_own_writes_after_its_node_has_been_frozen() {
     Profile::OneFault.check_seeds([3_100_148, 3_100_209, 3_101_672].into_iter());
 }
 
-/// The primary's successor is killed after it has heard of a missed reply, and before it has the pop.
+/// The successor is killed after it has heard of a missed reply, and before it has the pop.
 #[test]
 fn a_job_returns_although_two_primaries_fail() {
     Profile::Storm.check_seeds([6_005_704].into_iter());

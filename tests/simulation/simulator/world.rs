@@ -94,8 +94,8 @@ pub struct World {
     events: u64,
     pub nodes: Vec<Node>,
     pub network: Network,
-    /// Whether the nodes open tunnels, as servers do. Without tunnels a cut link stays broken, which
-    /// is the harder case for replication. Unless a test sets this, only nodes in regions open them.
+    /// Whether the nodes open tunnels, as servers do. Without tunnels a cut link stays broken,
+    /// which is harder for replication. Unless a test sets this, only nodes in regions open them.
     pub has_tunnels: bool,
     pub history: History,
     pub boots: Vec<Boot>,
