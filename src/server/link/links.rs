@@ -21,6 +21,9 @@ use tokio::time::{sleep, timeout, timeout_at};
 pub(crate) const TARGET_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long a link may be silent once its nodes reach each other in another way.
 const BYPASSED: Duration = Duration::from_secs(1);
+/// How long the origin waits for the echo on a direct link once it has a tunnel. Its updates have
+/// waited for 1.5 seconds by then, and may wait for two (D6).
+const DIRECT_ECHO: Duration = Duration::from_millis(250);
 /// Capacity of a connection within this thread, in each direction.
 const DUPLEX_BYTES: usize = 64 << 10;
 
@@ -227,9 +230,10 @@ impl Links {
             };
             // The former way may still work, and the link may have requests that are blocked.
             let stops_answering = async {
+                let limit = if target.relay().is_none() { DIRECT_ECHO } else { BYPASSED };
                 loop {
                     cluster.directory.until(is_bypassed).await;
-                    if timeout(BYPASSED, running.send_verdicts(&[])).await.is_err() {
+                    if timeout(limit, running.send_verdicts(&[])).await.is_err() {
                         return;
                     }
                     sleep(BYPASSED).await;
