@@ -64,9 +64,17 @@ impl VerdictQueue {
         }
     }
 
+    /// In a full queue a missed reply replaces the verdict with the next ticket, which is a random
+    /// one. Most verdicts that wait for long have no record, so a new one is worth more.
     fn insert(&mut self, group: &str, verdict: Verdict, expires_at_ms: MonoMs) {
         let queue = self.outgoing.entry(group.to_owned()).or_default();
-        if queue.len() < if verdict.is_missed { VERDICTS_MAX } else { VERDICTS_MAX / 2 } {
+        if queue.len() == VERDICTS_MAX
+            && verdict.is_missed
+            && let Some((&next, _)) = queue.range(verdict.ticket..).chain(queue.iter()).next()
+        {
+            queue.remove(&next);
+        }
+        if verdict.is_missed || queue.len() < VERDICTS_MAX / 2 {
             queue.insert(verdict.ticket, (verdict, expires_at_ms));
         }
     }

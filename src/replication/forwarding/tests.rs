@@ -75,6 +75,18 @@ fn a_missed_reply_is_remembered_for_as_long_as_its_pop_is_recorded() {
 }
 
 #[test]
+fn a_full_queue_takes_a_new_missed_reply_and_does_not_grow() {
+    let mut queue = VerdictQueue::default();
+    (0..70_000).for_each(|n| queue.receive(missed(2 * n), "main", MonoMs::ZERO));
+    for ticket in [10_001, u64::MAX] {
+        queue.queue("main", missed(ticket), MonoMs::ZERO);
+        let verdicts = queue.verdicts("main");
+        assert!(verdicts.contains(&missed(ticket)));
+        assert_eq!(verdicts.len(), 65_536);
+    }
+}
+
+#[test]
 fn a_verdict_that_goes_in_a_circle_ends() {
     let mut queue = VerdictQueue::default();
     queue.queue("main", missed(1), MonoMs::ZERO);
