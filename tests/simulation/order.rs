@@ -58,6 +58,12 @@ fn a_job_returns_although_two_primaries_fail() {
     Profile::Storm.check_seeds([6_005_704].into_iter());
 }
 
+/// The primary leaves a tunnel, and the target must not close it before it has answered the dial.
+#[test]
+fn the_return_to_a_direct_link_delays_no_pop() {
+    Profile::Storm.check_seeds([8_010_147].into_iter());
+}
+
 #[test]
 fn several_causal_gaps_in_a_row_need_no_round() {
     Profile::OneFault.check_seeds([3_101_509].into_iter());

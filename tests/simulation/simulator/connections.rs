@@ -245,7 +245,7 @@ impl World {
         let last_ms = connection.last_arrival_ms().max(now_ms);
         let at_ms = match side {
             Side::Dialler => last_ms,
-            Side::Acceptor => now_ms,
+            Side::Acceptor => now_ms.max(connection.drained_until_ms),
         };
         let delay_ms = self.network.hang_up_ms(connection_id);
         self.at(at_ms + delay_ms, Event::HangUp(connection_id, side.other()));

@@ -9,6 +9,8 @@ use headcount_replication::{Arrival, ConnectionId, Greeting, Now, PeerRefusal, R
 /// Time after which an unanswered connection attempt fails, without and with hardware.
 const DIAL_MS: u64 = 2_000;
 const CONNECT_MS: u64 = 1_000;
+/// How long a node leaves a replaced tunnel open, as in src/peer/replaced.rs.
+const DRAIN_MS: u64 = 1_000;
 
 impl World {
     /// Begins the connections that a node's engine asks for.
@@ -107,13 +109,16 @@ impl World {
         self.statistics.handshakes += 1;
         let charge = process.account.charge();
         let mine = process.engine.greeting();
-        let answer = match is_tunnel {
-            true => process.engine.accept(connection_id, greeting, Arrival::Tunnel, now),
-            false => process.engine.accept(connection_id, greeting, Arrival::Direct, now),
-        };
+        let replaced = process.engine.peers.replaced_by(&greeting, now);
+        let arrival = if is_tunnel { Arrival::Tunnel } else { Arrival::Direct };
+        let answer = process.engine.accept(connection_id, greeting, arrival, now);
         drop(charge);
         let answer = answer.map(|resume| (mine, resume));
         let number = process.number;
+        if let Some(old) = replaced.filter(|_| answer.is_ok()) {
+            let old = self.network.connections.entry(old);
+            old.and_modify(|old| old.drained_until_ms = now_ms + DRAIN_MS);
+        }
         self.note(|| format!("node {to} answers {from} on connection {connection_id}: {answer:?}"));
         if let Some(connection) = self.network.connections.get_mut(&connection_id) {
             if answer.is_ok() {

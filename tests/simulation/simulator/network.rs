@@ -66,6 +66,8 @@ pub struct Connection {
     busy_until: u64,
     /// Time since which the next frame has been unable to get through.
     pub stuck_since_ms: Option<u64>,
+    /// Until then the acceptor leaves its socket open, although its engine has closed it.
+    pub drained_until_ms: u64,
     random: Random,
 }
 
@@ -258,6 +260,7 @@ impl Network {
             last_arrival_ms: now_ms,
             busy_until: 0,
             stuck_since_ms: None,
+            drained_until_ms: 0,
             random: Random::new(self.seed, 1_000 + connection_id),
         };
         self.connections.insert(connection_id, connection);
