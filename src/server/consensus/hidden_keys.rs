@@ -24,8 +24,8 @@ pub(super) fn check(node: &Node, consensus: &Consensus) -> Result<bool, Consensu
         std::thread::sleep(POLL_INTERVAL);
     }
     if let Some(error) = find(node, consensus) {
-        let (now, force) = (true, true);
-        node.shutdown.request(ShutdownRequest { now, force, ..ShutdownRequest::default() });
+        // The node may be a voter by now. Without a hurry it leaves a lone peer its majority.
+        node.shutdown.request(ShutdownRequest { force: true, ..ShutdownRequest::default() });
         return Err(error);
     }
     node.is_importing.store(false, Relaxed);
