@@ -123,7 +123,7 @@ fn summary_of_kill(outcomes: Vec<(NodeId, Outcome)>) -> Result<(), String> {
         match outcome {
             Ok(_) => return Ok(()),
             Err(why) if why == UNREACHED || why == SILENT => {
-                not_busy += &format!(" Node {node:08x} {why}, and may run one.");
+                not_busy += &format!(" Node {node:08x} {why}, and may run one: kill it there.");
             }
             Err(text) if ErrorCode::NotBusy.matches(&text) => {}
             Err(text) => refusal = Some(text),
