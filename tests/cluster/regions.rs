@@ -292,3 +292,27 @@ fn commands_go_round_a_firewall_that_refuses_only_new_connections() {
     assert_eq!(call(&mut client(&cluster, 0), "INCR {a}views"), "(integer) 1");
     assert!(cluster.peer(0, 1).ends_with("relay=00000003"));
 }
+
+/// Only the target's own connection breaks. The origin then takes a tunnel too, while its direct
+/// link, with a round trip of 400 ms, still has replies to bring.
+#[test]
+fn writes_on_a_slow_link_are_answered_although_a_tunnel_replaces_it() {
+    let cluster = start(&["main@eu", "b@us", "main@asia"], &[]);
+    give(&cluster, (8_192, 16_383), 1);
+    cluster.between(&[0], &[1], Way::Slow(Duration::from_millis(200)));
+    let mut users = [(); 8].map(|()| client(&cluster, 0));
+    eventually("the link is open", || call(&mut users[0], "GET {a}views") == "(nil)");
+    cluster.network.set(1, 0, Way::Silent);
+    std::thread::scope(|scope| {
+        for user in &mut users {
+            std::thread::sleep(Duration::from_millis(50));
+            scope.spawn(move || {
+                for _ in 0..8 {
+                    let count = call(user, "INCR {a}views");
+                    assert!(count.starts_with("(integer)"), "{count}");
+                }
+            });
+        }
+        eventually("there is a tunnel", || cluster.peer(0, 1).ends_with("relay=00000003"));
+    });
+}

@@ -21,8 +21,8 @@ use tokio::time::{sleep, timeout, timeout_at};
 pub(crate) const TARGET_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long a link may be silent once its nodes reach each other in another way.
 const BYPASSED: Duration = Duration::from_secs(1);
-/// How long the origin waits for the echo on a direct link once it has a tunnel. Its updates have
-/// waited for 1.5 seconds by then, and may wait for two (D6).
+/// How long the origin waits for the echo on a fast direct link once it has a tunnel. Its updates
+/// have waited for 1.5 seconds by then, and may wait for two (D6).
 const DIRECT_ECHO: Duration = Duration::from_millis(250);
 /// Capacity of a connection within this thread, in each direction.
 const DUPLEX_BYTES: usize = 64 << 10;
@@ -225,20 +225,6 @@ impl Links {
                 Some(Presence::Offline { .. }) => !running.is_open(),
                 presence => presence != Some(target.presence),
             };
-            let is_bypassed = |listings: &Listings| {
-                listings.member(target.node).and_then(Listing::relay) != target.relay()
-            };
-            // The former way may still work, and the link may have requests that are blocked.
-            let stops_answering = async {
-                let limit = if target.relay().is_none() { DIRECT_ECHO } else { BYPASSED };
-                loop {
-                    cluster.directory.until(is_bypassed).await;
-                    if timeout(limit, running.send_verdicts(&[])).await.is_err() {
-                        return;
-                    }
-                    sleep(BYPASSED).await;
-                }
-            };
             // The clients that wait for a silent primary may have to run their requests here (D6).
             let wakes_clients = async {
                 loop {
@@ -251,7 +237,7 @@ impl Links {
                 biased;
                 error = run_remote(&running, &node, &target) => error,
                 () = cluster.directory.until(is_over) => io::Error::other("it is down"),
-                () = stops_answering => broken_way(),
+                () = stops_answering(&running, cluster, &target) => broken_way(),
                 error = wakes_clients => error,
             };
             tracing::debug!("The link to node {:08x} has ended: {reason}", target.node);
@@ -289,6 +275,28 @@ impl Drop for LinkCloseGuard {
 
 fn broken_way() -> io::Error {
     io::Error::other("the node is now reached in another way")
+}
+
+/// Waits until the target is reached in another way, and this link has stopped answering. Until
+/// then the link is kept, because it may have requests that are blocked.
+async fn stops_answering(link: &ForwardingLink, cluster: &Cluster, target: &Listing) {
+    let dialled = Instant::now();
+    link.settled().await;
+    // The handshake has taken several round trips, so a slow link gets more time for its echo.
+    let limit = match target.relay() {
+        None => BYPASSED.min(DIRECT_ECHO + dialled.elapsed()),
+        Some(_) => BYPASSED,
+    };
+    let is_bypassed = |listings: &Listings| {
+        listings.member(target.node).and_then(Listing::relay) != target.relay()
+    };
+    loop {
+        cluster.directory.until(is_bypassed).await;
+        if timeout(limit, link.send_verdicts(&[])).await.is_err() {
+            return;
+        }
+        sleep(BYPASSED).await;
+    }
 }
 
 async fn run_remote(link: &ForwardingLink, node: &Arc<Node>, target: &Listing) -> io::Error {
