@@ -40,7 +40,7 @@ const BASE: Command = Command { group: CommandGroup::Set, ..Command::routed(Rout
 pub(crate) const ROWS: &[Command] = &[
     Command {
         name: "sadd",
-        class: ClassRule::HEARTBEAT,
+        class: ClassRule::COUNT,
         arity: -3,
         flags: GROW_FAST,
         keys: ADDS,

@@ -45,7 +45,7 @@ const BASE: Command = Command { group: CommandGroup::SortedSet, ..Command::route
 pub(crate) const ROWS: &[Command] = &[
     Command {
         name: "zadd",
-        class: ClassRule::OVERWRITE.unless(|it, _| add::class_by_options(it)),
+        class: ClassRule::UPDATE.unless(|it, _| add::class_by_options(it)),
         arity: -4,
         flags: GROW_FAST,
         keys: UPDATES,

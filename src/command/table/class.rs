@@ -24,13 +24,14 @@ pub(crate) struct ClassRule {
 impl ClassRule {
     pub(crate) const BY_FLAGS: ClassRule =
         ClassRule { usual: None, is_repeatable: false, by_options: None };
-    /// A count that must not run twice, like INCR.
+    /// A count that must not run twice, like INCR. A second SADD could bring a popped job back.
     pub(crate) const COUNT: ClassRule = ClassRule::of(Class::Count, false);
-    /// A count that may run twice, like SADD.
+    /// A count that may run twice, like SADDEX.
     pub(crate) const HEARTBEAT: ClassRule = ClassRule::of(Class::Count, true);
     /// An update that may run twice, like SET.
     pub(crate) const OVERWRITE: ClassRule = ClassRule::of(Class::Update, true);
-    /// An update that must not run twice. A second DEL could delete the next holder's lock.
+    /// An update that must not run twice. A second DEL could delete the next holder's lock, and a
+    /// second ZADD could bring a popped job back.
     pub(crate) const UPDATE: ClassRule = ClassRule::of(Class::Update, false);
     /// A read of what only the primary knows, like OBJECT ENCODING. It is placed as SET is.
     pub(crate) const ASKS_PRIMARY: ClassRule = ClassRule::OVERWRITE;

@@ -197,3 +197,22 @@ fn a_logout_holds_although_its_login_has_also_run_on_a_primary_that_is_cut_off()
     let back = ended.iter().filter(|key| call(client, &format!("GET {key}")) != "(nil)");
     assert_eq!(Vec::from_iter(back), Vec::<&String>::new());
 }
+
+/// The follower is cut off after the primary has run its request, and before the reply arrives.
+#[test]
+fn a_job_in_a_set_or_sorted_set_is_not_added_again_after_its_pop() {
+    for (add, pop) in [("ZADD jobs 1 job", "ZPOPMIN jobs"), ("SADD jobs job", "SPOP jobs")] {
+        let cluster = start(3, &["--cluster-node-timeout", "600000"]);
+        let [worker, _, producer] = &mut pool(&cluster);
+        assert_eq!(call(producer, "SET other 1"), "OK");
+        cluster.between(&[0], &[2], Way::Slow(Duration::from_millis(200)));
+        send(producer, &["SET other 2", add]);
+        let statistic = format!("cmdstat_{}", add[..4].to_lowercase());
+        eventually("the job is added", || cluster.server(0).info(&statistic).is_some());
+        cluster.between(&[0, 1], &[2], Way::Silent);
+        assert!(call(worker, pop).contains("job"));
+        reply(producer);
+        cluster.heal().converge();
+        assert_eq!(call(worker, "EXISTS jobs"), "(integer) 0", "{add}");
+    }
+}

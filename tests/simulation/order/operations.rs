@@ -37,7 +37,7 @@ impl Operation {
     }
 
     fn is_repeatable(self) -> bool {
-        !self.writes() || matches!(self, Operation::Plain(Command::Set(_)) | Operation::Add)
+        !self.writes() || matches!(self, Operation::Plain(Command::Set(_)))
     }
 }
 
