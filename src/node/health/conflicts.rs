@@ -58,7 +58,7 @@ fn two_primaries(facts: &Facts, _: &Rises) -> Option<Problem> {
             .effect(effect(&conflicts))
             .advice(
                 "Look for a partition or failover in the logs, and check that all nodes have the \
-                 same prefixes. With primary-quorum yes, a group never has two primaries.",
+                 same prefixes. With primary-quorum yes, only one of the two has answered its client.",
             )
             .docs(DOCS)
             .since(UnixMs::new(since_ms)),
