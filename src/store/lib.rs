@@ -18,10 +18,10 @@ pub use access::{
     DIRECT_MAX_KEYS, Databases, Difference, Digest, Digester, DirectAccess, DirectKey, EntryIds,
     Evictor, ExternalChange, ExternalWriter, ExternalWrites, FeedVerdict, Flusher, FoundRecord,
     HashEdit, HashView, Histories, KeyHistory, KeyUsage, LimitReport, ListEdit, Listing,
-    MemberDeadlines, MemberEvent, MemberExpiry, Missing, Period, PopRecords, RecordedKeys,
-    Resolution, Retries, Room, SCAN_CURSOR_BITS, ScopeClaims, ScopeHistory, ScopeTokens, Series,
-    SetEdit, SetView, SortedEdit, SortedView, StreamEdit, StreamView, StringWriters, SurveyFinding,
-    Value, once_tokens, score_fraction,
+    MemberDeadlines, MemberEvent, MemberExpiry, Missing, Period, PopRecords, ReclaimedPop,
+    RecordedKeys, Resolution, Retries, Room, SCAN_CURSOR_BITS, ScopeClaims, ScopeHistory,
+    ScopeTokens, Series, SetEdit, SetView, SortedEdit, SortedView, StreamEdit, StreamView,
+    StringWriters, SurveyFinding, Value, once_tokens, score_fraction,
 };
 pub use changes::{
     BackupReader, BackupState, CollectionId, CollectionStep, ConfirmedBySide, ConfirmedGarbage,

@@ -99,8 +99,9 @@ impl Leadership {
         };
         // A former member sends no vote, but its pops can still arrive through other nodes.
         let is_none_removed = facts.view.count_known() == facts.view.members().count();
-        tenure.has_fetched_all =
-            tenure.is_established() && is_none_removed && peers.iter().all(is_fetched);
+        let has_members = tenure.is_established() && peers.iter().all(is_fetched);
+        tenure.has_fetched_members |= has_members;
+        tenure.has_fetched_all = has_members && is_none_removed;
     }
 
     /// Whether this node, as the primary, has merged all data that the follower `node` had when it

@@ -5,12 +5,11 @@ use super::Leadership;
 use crate::caller::Now;
 use crate::slot_map::{SlotMap, SlotPhase};
 use headcount_base::key_slot;
-use headcount_store::{Keyspace, PoppedElement};
+use headcount_store::{Keyspace, PoppedElement, ReclaimedPop};
 
 impl Leadership {
-    /// Deletes the records of the pops with these tickets, and returns their elements, the last one
-    /// popped first. The caller pushes the elements back to their keys once a majority has
-    /// confirmed the deletion of the records.
+    /// Reclaims the pops with these tickets, except those that an earlier primary may have
+    /// returned. The caller waits for a majority, and then calls `PopRecords::return_popped`.
     ///
     /// Unless this node serves as the primary, this does nothing and returns `None`. No script may
     /// run.
@@ -20,7 +19,7 @@ impl Leadership {
         tickets: &[u64],
         slot_map: &SlotMap,
         now: Now,
-    ) -> Option<Vec<PoppedElement>> {
+    ) -> Option<Vec<ReclaimedPop>> {
         self.role.serves(now.mono_ms).then_some(())?;
         let group = &self.roster.entries.first()?.group;
         // An element is put back only if its slot has stayed with this group since the pop. Another
@@ -31,11 +30,12 @@ impl Leadership {
                 && (assignment.phase() == SlotPhase::Copying
                     || assignment.requested().0 <= element.popped)
         };
-        let reclaim =
-            |ticket: &u64| keyspace.pop_records().reclaim(*ticket, has_stayed, now.wall_ms.get());
-        let mut elements: Vec<PoppedElement> = tickets.iter().flat_map(reclaim).collect();
-        elements.sort_by_key(|element| element.popped);
-        elements.reverse();
-        Some(elements)
+        // The writes of a removed node can still arrive through others.
+        let has_members = self.quorum.tenure.as_ref().is_some_and(|it| it.has_fetched_members);
+        let has_all_of = |node| has_members && self.roster.member(node).is_some();
+        let reclaim = |ticket: &u64| {
+            keyspace.pop_records().reclaim(*ticket, has_stayed, has_all_of, now.wall_ms.get())
+        };
+        Some(tickets.iter().filter_map(reclaim).collect())
     }
 }

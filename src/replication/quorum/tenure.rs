@@ -41,6 +41,8 @@ pub(crate) struct Tenure {
     pub(crate) first_stamp: Stamp,
     /// Whether this node has had the votes and the data of all members of its group (Q7).
     pub(crate) has_fetched_all: bool,
+    /// Like `has_fetched_all`, but without regard to nodes that have been removed.
+    pub(crate) has_fetched_members: bool,
     unconfirmed: VecDeque<SentProbe>,
     confirmed: SentProbe,
     round_trip_ms: u64,

@@ -6,6 +6,7 @@ use headcount_node::{Cluster, Node, OutcomeRelay, Preference};
 use headcount_replication::forwarding::{Class, Verdict};
 use headcount_replication::{Owners, QuorumOutcome};
 use headcount_store::{Mode, Scope};
+use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
@@ -102,20 +103,26 @@ async fn reclaim_missed(node: &Node, cluster: &Cluster, outcomes: &OutcomeRelay)
     keyspace.pop_records().retain_recorded(&mut verdicts, |verdict| verdict.ticket, now_ms.get());
     let tickets = Some(tickets_of(&verdicts)).filter(|tickets| !tickets.is_empty())?;
     let first = cluster.progress.ticket();
-    let elements = {
+    let pops = {
         let _no_script = keyspace.try_open(Scope::Scan, Mode::Shared, now_ms.get())?;
         cluster.change(|engine, now| {
             engine.leadership.reclaim_pops(keyspace, &tickets, engine.membership.slot_map(), now)
-        })?
+        })
     };
-    // Otherwise a successor may still have the records, and then gets the verdicts.
-    (outcomes.since(cluster, first, Class::Decision).await == QuorumOutcome::Confirmed)
-        .then_some(())?;
-    node.pops.with(|queue| queue.confirm(&node.config().cluster_member.group, &verdicts));
-    for of_key in elements.chunk_by(|one, next| (one.db, &one.key) == (next.db, &next.key)) {
-        while !keyspace.pop_records().return_popped(of_key, cluster.now().wall_ms.get()) {
-            sleep(INTERVAL).await;
+    let pops = pops.filter(|pops| !pops.is_empty())?;
+    let outcome = outcomes.since(cluster, first, Class::Decision).await;
+    let has_stored = outcome == QuorumOutcome::Confirmed;
+    let are_back = loop {
+        match keyspace.pop_records().return_popped(&pops, has_stored, cluster.now().wall_ms.get()) {
+            Some(are_back) => break are_back,
+            None => sleep(INTERVAL).await,
         }
+    };
+    // Otherwise the next primary gets the verdicts.
+    if are_back {
+        let returned = BTreeSet::from_iter(pops.iter().map(|pop| pop.ticket));
+        verdicts.retain(|verdict| returned.contains(&verdict.ticket));
+        node.pops.with(|queue| queue.confirm(&node.config().cluster_member.group, &verdicts));
     }
     cluster.await_peers();
     Some(())

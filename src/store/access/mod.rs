@@ -77,7 +77,7 @@ pub use list::ListEdit;
 pub use listing::{Listing, SCAN_CURSOR_BITS};
 pub use member_deadlines::{MemberDeadlines, MemberExpiry};
 pub use members::Missing;
-pub use pop_records::PopRecords;
+pub use pop_records::{PopRecords, ReclaimedPop};
 pub use recorded::{ComparisonCursor, Difference, RecordedKeys, SurveyFinding};
 pub use retries::Retries;
 pub use set::{SetEdit, SetView};

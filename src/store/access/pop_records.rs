@@ -3,7 +3,7 @@
 //!
 //! Three hidden keys have them, and are replicated and stored like any key:
 //!
-//! - a hash with the elements of each pop under its ticket, until the verdict on that arrives;
+//! - a hash with the elements of each pop under its ticket, until they are delivered or back;
 //! - a set with a proof for each element that a tenure has removed and an earlier one may have
 //!   popped too;
 //! - a set of the tenures that have made proofs.
@@ -13,14 +13,36 @@
 
 use super::{Missing, SortedEdit};
 use crate::key::{KeyRef, POP_PROOFS, POP_RECORDS, POP_TENURES, TOKENS};
-use crate::scope::{Keys, Mode};
+use crate::scope::{Keys, Mode, Scope};
 use crate::table::{
     Keyspace, POP_RECORD_MS, PROOFS_MS, PopSource, PoppedElement, RemovalProof, proof_fingerprints,
 };
-use headcount_base::{Stamp, is_planted};
+use headcount_base::{NodeId, Stamp, is_planted};
 use headcount_config::EventClasses;
 use headcount_crdt::{End, MemberDeadline};
 use std::collections::BTreeSet;
+
+/// Begins the record of a pop that a primary has *reclaimed*, and so may have returned. The id of
+/// that node follows. No element begins with these bytes, so 0.5.0 returns nothing of the record.
+const RECLAIMED: &[u8] = &[0xff, 0xff, 0x7f];
+
+/// The elements that this primary returns once a majority has stored that it has reclaimed them.
+#[derive(Clone, Debug)]
+pub struct ReclaimedPop {
+    pub ticket: u64,
+    /// Each names the tenure that has reclaimed it, as if that tenure had popped it.
+    pub elements: Vec<PoppedElement>,
+}
+
+impl ReclaimedPop {
+    /// Encodes the record, with the mark of the node that has reclaimed it if there is one.
+    fn record(&self, reclaimer: Option<NodeId>) -> Vec<u8> {
+        let mark = reclaimer.map(|node| [RECLAIMED, &node.get().to_be_bytes()].concat());
+        let mut record = mark.unwrap_or_default();
+        self.elements.iter().for_each(|element| element.encode(&mut record));
+        record
+    }
+}
 
 impl RemovalProof {
     fn member(self) -> Vec<u8> {
@@ -108,23 +130,35 @@ impl PopRecords<'_> {
         pops.retain(|pop| all.iter().any(|all| all.contains(&ticket(pop).to_be_bytes())));
     }
 
-    /// Deletes the record of a pop whose reply was missed, and returns those of its elements that
+    /// Marks the record of a pop whose reply was missed as reclaimed. It keeps those elements that
     /// no later tenure has removed and that the caller `may_return`. None of them is in its key
     /// afterwards. The caller blocks scripts and drains, and serves as the primary.
+    ///
+    /// Returns `None` if the record is reclaimed already. That mark holds until a later tenure
+    /// `has_all_of` that node's writes, and so knows that the elements were not returned.
     pub fn reclaim(
         self,
         ticket: u64,
         may_return: impl Fn(&PoppedElement) -> bool,
+        has_all_of: impl Fn(NodeId) -> bool,
         now_ms: u64,
-    ) -> Vec<PoppedElement> {
+    ) -> Option<ReclaimedPop> {
         let open = |key| self.keyspace.open_while_blocked(&[key], Mode::Exclusive, now_ms);
-        let (hash, field) = (KeyRef::new(TOKENS, POP_RECORDS), ticket.to_be_bytes());
+        let hash = KeyRef::new(TOKENS, POP_RECORDS);
         self.write(true);
         let record = pop_record(&open(hash), hash, ticket);
-        _ = open(hash).edit_hash(hash, Missing::Skip, |all| all.remove(&field));
-        let mut elements = PoppedElement::decode_all(&record).unwrap_or_default();
-        elements
-            .retain(|it| self.keyspace.quorum_keys.tenure_of(&it.key).is_some() && may_return(it));
+        let marked = record.strip_prefix(RECLAIMED).and_then(<[u8]>::split_first_chunk);
+        let encoded = marked.map_or(&record[..], |(_, encoded)| encoded);
+        let mut elements = PoppedElement::decode_all(encoded).unwrap_or_default();
+        let is_current =
+            |it: &PoppedElement| self.tenure_of(it).is_some_and(|own| own <= it.tenure);
+        if let Some((node, _)) = marked
+            && (!has_all_of(NodeId::new(u32::from_be_bytes(*node)))
+                || elements.iter().any(is_current))
+        {
+            return None;
+        }
+        elements.retain(|it| self.tenure_of(it).is_some() && may_return(it));
         let is_wanted =
             |it: &PoppedElement| is_planted!(ReturnedTwice) || !self.is_removed_since(it, now_ms);
         // The record can arrive before the removal. While the key is locked, no command can pop the
@@ -136,24 +170,54 @@ impl PopRecords<'_> {
             is_wanted(element) && withdraw(&mut keys, key, element)
         });
         // Another tenure may have popped the same elements without a reply.
-        let proof = |it: &PoppedElement| {
-            let tenure = self.keyspace.quorum_keys.tenure_of(&it.key)?.first_stamp;
+        let proof = |it: &mut PoppedElement| {
+            let tenure = self.tenure_of(it).filter(|tenure| it.tenure < *tenure)?;
             let [fingerprint, ..] = proof_fingerprints(it.db, &it.key, &it.name);
-            (it.tenure < tenure).then_some(RemovalProof { tenure, fingerprint })
+            it.tenure = tenure;
+            Some(RemovalProof { tenure, fingerprint })
         };
-        self.write_proofs(&elements.iter().filter_map(proof).collect(), now_ms);
-        elements
+        self.write_proofs(&elements.iter_mut().filter_map(proof).collect(), now_ms);
+        let (pop, me) = (ReclaimedPop { ticket, elements }, self.keyspace.me().node_id());
+        let record = if pop.elements.is_empty() { Vec::new() } else { pop.record(Some(me)) };
+        replace_pop_record(&mut open(hash), hash, ticket, &record);
+        Some(pop)
     }
 
-    /// Puts reclaimed elements of one key back, in this order. Any node may do that, whatever its
-    /// role and its memory, since no other has them. Returns false if a long script holds the key.
-    pub fn return_popped(self, elements: &[PoppedElement], now_ms: u64) -> bool {
-        let Some(key) = elements.first().map(|it| KeyRef::new(it.db, &it.key)) else { return true };
-        let Some(mut keys) = self.keyspace.try_open(key, Mode::Exclusive, now_ms) else {
-            return false;
-        };
-        elements.iter().for_each(|element| put_back(&mut keys, key, element));
-        true
+    /// Puts reclaimed elements back, the last one popped first, and deletes their records in the
+    /// same write. That needs the tenure that has reclaimed them, and a majority that `has_stored`
+    /// the marks. Otherwise this takes the marks off, so that the next primary need not wait.
+    ///
+    /// Returns whether the elements are back, or `None` if a long script holds one of the keys.
+    pub fn return_popped(
+        self,
+        pops: &[ReclaimedPop],
+        has_stored: bool,
+        now_ms: u64,
+    ) -> Option<bool> {
+        let hash = KeyRef::new(TOKENS, POP_RECORDS);
+        let mut elements = Vec::from_iter(pops.iter().flat_map(|pop| &pop.elements));
+        elements.sort_by_key(|element| element.popped);
+        let names = elements.iter().map(|it| KeyRef::new(it.db, &it.key));
+        let names = Vec::from_iter(names.chain([hash]));
+        let mut keys = self.keyspace.try_open(Scope::Keys(&names), Mode::Exclusive, now_ms)?;
+        // A vote for the next tenure waits for these keys, so it names what is written here.
+        if has_stored && elements.iter().all(|it| self.tenure_of(it) == Some(it.tenure)) {
+            elements.iter().rev().for_each(|element| put_back(&mut keys, element));
+            pops.iter().for_each(|pop| replace_pop_record(&mut keys, hash, pop.ticket, &[]));
+            return Some(true);
+        }
+        let me = self.keyspace.me().node_id();
+        for pop in pops {
+            if pop_record(&keys, hash, pop.ticket) == pop.record(Some(me)) {
+                replace_pop_record(&mut keys, hash, pop.ticket, &pop.record(None));
+            }
+        }
+        Some(false)
+    }
+
+    /// The first stamp of the tenure in which this node serves the key of an element.
+    fn tenure_of(self, element: &PoppedElement) -> Option<Stamp> {
+        Some(self.keyspace.quorum_keys.tenure_of(&element.key)?.first_stamp)
     }
 
     fn is_removed_since(self, element: &PoppedElement, now_ms: u64) -> bool {
@@ -200,12 +264,19 @@ fn extend_pop_record(keys: &mut Keys<'_>, hash: KeyRef<'_>, ticket: u64, more: V
         .edit_hash(hash, Missing::Create, |all| all.set(&ticket.to_be_bytes(), &record, deadline));
 }
 
+/// Changes a record, but not its deadline. An empty `record` deletes it.
+fn replace_pop_record(keys: &mut Keys<'_>, hash: KeyRef<'_>, ticket: u64, record: &[u8]) {
+    let (field, deadline) =
+        (ticket.to_be_bytes(), MemberDeadline::IfNew(keys.now_ms + POP_RECORD_MS));
+    _ = keys.edit_hash(hash, Missing::Skip, |all| match record {
+        [] => _ = all.remove(&field),
+        _ => _ = all.set(&field, record, deadline),
+    });
+}
+
 /// Does nothing if the key has another type. A member that was added again keeps its new score.
-fn put_back(
-    keys: &mut Keys<'_>,
-    key: KeyRef<'_>,
-    PoppedElement { name, source, .. }: &PoppedElement,
-) {
+fn put_back(keys: &mut Keys<'_>, PoppedElement { db, key, name, source, .. }: &PoppedElement) {
+    let key = KeyRef::new(*db, key);
     match source {
         PopSource::List { end, value } => {
             if keys.edit_list(key, Missing::Create, |list| list.push(*end, value)).is_ok() {

@@ -120,7 +120,7 @@ impl<'a> RemovalProver<'a> {
 }
 
 impl PoppedElement {
-    fn encode(&self, out: &mut Vec<u8>) {
+    pub(crate) fn encode(&self, out: &mut Vec<u8>) {
         put_varint(out, self.db.into());
         put_bytes(out, &self.key);
         put_bytes(out, &self.name);

@@ -5,8 +5,8 @@ use crate::support::drains::Drains;
 use crate::support::mesh::Mesh;
 use headcount_config::Config;
 use headcount_store::{
-    DrainExtent, End, KeyRef, Keys, ListEdit, Missing, Mode, POP_RECORD_MS, PopSource, Scope,
-    ServedTenure, Side,
+    DrainExtent, End, KeyRef, Keys, ListEdit, Missing, Mode, POP_RECORD_MS, PopSource,
+    ReclaimedPop, Scope, ServedTenure, Side,
 };
 
 const TICKET: u64 = 7;
@@ -44,13 +44,19 @@ impl Mesh {
         assert_eq!(popped, Ok(Some(count)));
     }
 
+    fn reclaim_pop(&self, node: usize, ticket: u64) -> Option<ReclaimedPop> {
+        self.nodes[node].pop_records().reclaim(ticket, |_| true, |_| true, self.now_ms)
+    }
+
     /// The values that a node would return, joined.
     fn returned(&self, node: usize) -> String {
-        let elements = self.nodes[node].pop_records().reclaim(TICKET, |_| true, self.now_ms);
-        let values = elements.into_iter().flat_map(|element| match element.source {
-            PopSource::List { value, .. } => value,
-            PopSource::Sorted { .. } => panic!("no sorted set"),
-        });
+        let values =
+            self.reclaim_pop(node, TICKET).into_iter().flat_map(|pop| pop.elements).flat_map(
+                |element| match element.source {
+                    PopSource::List { value, .. } => value,
+                    PopSource::Sorted { .. } => panic!("no sorted set"),
+                },
+            );
         String::from_utf8(values.collect()).expect("letters")
     }
 
@@ -95,13 +101,8 @@ fn pops_share_a_record_only_within_a_drain() {
     mesh.spread();
     mesh.begin_tenure(1);
     assert_eq!(mesh.returned(1), "abc");
-    assert_eq!(
-        [1, 2].map(|it| mesh.nodes[1]
-            .pop_records()
-            .reclaim(TICKET + it, |_| true, mesh.now_ms)
-            .len()),
-        [0, 1]
-    );
+    let lengths = [1, 2].map(|it| mesh.reclaim_pop(1, TICKET + it).map(|pop| pop.elements.len()));
+    assert_eq!(lengths, [Some(0), Some(1)]);
 }
 
 #[test]
@@ -115,6 +116,41 @@ fn only_what_the_successor_has_not_handed_out_returns() {
         mesh.begin_tenure(2);
         assert_eq!([mesh.returned(2), mesh.returned(2)], [&"abcde"[handed_out..], ""]);
     }
+}
+
+#[test]
+fn a_reclaimed_element_waits_until_the_successor_knows_whether_it_is_back() {
+    for (is_back, expected) in [(true, ""), (false, "a")] {
+        let mut mesh = Mesh::with_jobs(five);
+        mesh.pop_jobs(0, End::Left, 1, Some(TICKET));
+        let pops = Vec::from_iter(mesh.reclaim_pop(0, TICKET));
+        mesh.spread();
+        if is_back {
+            assert_eq!(
+                mesh.nodes[0].pop_records().return_popped(&pops, true, mesh.now_ms),
+                Some(true)
+            );
+        }
+        mesh.begin_tenure(1);
+        let has_all_of = |node| node != mesh.nodes[0].me().node_id();
+        let early = mesh.nodes[1].pop_records().reclaim(TICKET, |_| true, has_all_of, mesh.now_ms);
+        assert!(early.is_none());
+        mesh.spread();
+        assert_eq!(mesh.returned(1), expected);
+        assert_eq!(mesh.listed_jobs(1), if is_back { "abcde" } else { "bcde" });
+    }
+}
+
+#[test]
+fn a_former_primary_leaves_its_reclaimed_elements_to_the_successor() {
+    let mut mesh = Mesh::with_jobs(five);
+    mesh.pop_jobs(0, End::Left, 2, Some(TICKET));
+    let pops = Vec::from_iter(mesh.reclaim_pop(0, TICKET));
+    mesh.nodes[0].quorum_keys.clear();
+    assert_eq!(mesh.nodes[0].pop_records().return_popped(&pops, true, mesh.now_ms), Some(false));
+    mesh.spread();
+    mesh.begin_tenure(1);
+    assert_eq!([mesh.returned(1), mesh.listed_jobs(1)], ["ab", "cde"]);
 }
 
 #[test]

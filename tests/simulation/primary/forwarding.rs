@@ -11,7 +11,7 @@ use headcount_replication::forwarding::{
     Unanswered, Verdict, Waiting, pause_before_hop_ms,
 };
 use headcount_replication::{Contact, PrimaryRole, RosterEntry};
-use headcount_store::{PopSource, PoppedElement};
+use headcount_store::{PopSource, ReclaimedPop};
 
 /// How long a node looks for a target.
 const SEARCH_MS: u64 = 8_000;
@@ -221,7 +221,7 @@ fn reclaim_pops(world: &mut Cluster, at: usize) -> Vec<Request> {
     let (mut missed, delivered): (Vec<Verdict>, Vec<Verdict>) =
         world.servers[at].pops.verdicts(group).into_iter().partition(|it| it.is_missed);
     let tickets = |verdicts: &[Verdict]| Vec::from_iter(verdicts.iter().map(|it| it.ticket));
-    let elements = world.operate(at, |engine, keyspace, now| {
+    let pops = world.operate(at, |engine, keyspace, now| {
         let (records, now_ms) = (keyspace.pop_records(), now.wall_ms.get());
         assert!(delivered.is_empty() || records.delete(&tickets(&delivered), now_ms));
         if !missed.is_empty() {
@@ -235,12 +235,13 @@ fn reclaim_pops(world: &mut Cluster, at: usize) -> Vec<Request> {
         )
     });
     world.servers[at].pops.confirm(group, &delivered);
-    let elements = elements.expect("a node").expect("a primary");
-    let request = |(element, verdict): (PoppedElement, Verdict)| {
-        let PopSource::List { value, .. } = &element.source else { unreachable!("no sorted set") };
+    let request = |pop: ReclaimedPop| {
+        let source = &pop.elements.first()?.source;
+        let PopSource::List { value, .. } = source else { unreachable!("no sorted set") };
+        let verdict = *missed.iter().find(|it| it.ticket == pop.ticket)?;
         let stage = Stage::Reclaimed(world.request_probe(at), verdict);
         let request = Request::new(world, at, "queue", Command::Push(number(value)));
-        Request { caller: Caller::Primary, stage, reclaimed: vec![element], ..request }
+        Some(Request { caller: Caller::Primary, stage, reclaimed: vec![pop], ..request })
     };
-    elements.into_iter().zip(missed).map(request).collect()
+    pops.expect("a node").expect("a primary").into_iter().filter_map(request).collect()
 }

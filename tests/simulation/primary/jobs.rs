@@ -2,6 +2,7 @@
 
 use super::cluster::Way;
 use super::commands::Command;
+use super::requests::Stage;
 use super::run::{Fault, Run};
 use super::schedules::Profile;
 use super::verdict::delivered;
@@ -86,6 +87,38 @@ fn a_job_that_two_primaries_have_popped_without_a_reply_returns_once() {
         run.recover();
         run.pass(4_000);
         assert_eq!((run.finish(), delivered(&run.ended)), (Ok(()), Vec::from_iter(0..JOBS)));
+    }
+}
+
+/// The worker's node misses the reply. The fault then hits each step of the job's return.
+#[test]
+fn a_job_returns_once_although_its_primary_fails_while_it_returns_it() {
+    let faults =
+        [Fault::Kill, Fault::Stop, Fault::Freeze, Fault::Failover, Fault::Isolate(Way::Silent)];
+    for (fault, delay_ms) in faults.iter().flat_map(|it| (0..10).map(|ms| (*it, ms))) {
+        let mut run = Run::start(delay_ms, &["main"; 3], "primary-quorum yes", 2);
+        run.pass(2_000);
+        run.send(2, "queue", Command::BlockingPop);
+        run.pass(100);
+        run.apply(Fault::Isolate(Way::Silent), 2);
+        (0..JOBS).for_each(|job| _ = run.call(0, "queue", Command::Push(job)));
+        run.apply(Fault::Isolate(Way::Reset), 2);
+        run.pass(100);
+        run.recover();
+        let is_returning =
+            |run: &Run| run.open.iter().any(|it| matches!(it.stage, Stage::Reclaimed(..)));
+        let end_ms = run.world.now_ms + 10_000;
+        while !is_returning(&run) {
+            assert!(run.world.now_ms < end_ms, "no reply was missed");
+            run.pass(1);
+        }
+        run.pass(delay_ms);
+        run.apply(fault, 0);
+        run.pass(7_000);
+        run.recover();
+        run.pass(4_000);
+        let result = (run.finish(), delivered(&run.ended));
+        assert_eq!(result, (Ok(()), Vec::from_iter(0..JOBS)), "{fault:?} after {delay_ms} ms");
     }
 }
 

@@ -11,7 +11,7 @@ use headcount_replication::forwarding::{
     Class, Retries, RoutingFacts, Target, TargetSearch, Verdict,
 };
 use headcount_replication::{Owner, QuorumOutcome, RosterEntry, Sender};
-use headcount_store::PoppedElement;
+use headcount_store::ReclaimedPop;
 
 /// A client gives up after this long.
 pub const PATIENCE_MS: u64 = 15_000;
@@ -35,7 +35,7 @@ pub enum Stage {
     Sending(DrainWait),
     /// The request waits for this drain, whose probe brings the counts of the other nodes.
     Fetching(u64),
-    /// A reclaimed element waits for a majority to confirm this drain, which ends its verdict.
+    /// A reclaimed element waits for a majority to confirm this drain. Its return ends the verdict.
     Reclaimed(u64, Verdict),
     Blocked,
     /// The reply waits for this drain.
@@ -90,7 +90,7 @@ pub struct Request<W = Command> {
     pub path: Vec<Hop>,
     pub pop_ticket: Option<u64>,
     /// What a primary returns to the queue.
-    pub reclaimed: Vec<PoppedElement>,
+    pub reclaimed: Vec<ReclaimedPop>,
     /// Whether the process of the client's own node has ended while the request was in progress.
     pub has_lost_home: bool,
     /// Whether a probe has fetched the counts of the other nodes since the request arrived.
@@ -160,20 +160,11 @@ impl<W: Work> Request<W> {
     }
 
     fn next_stage(&mut self, world: &mut Cluster) -> Option<Stage> {
-        let (at, engine) = (self.at.0, world.engine(self.at.0)?);
+        let engine = world.engine(self.at.0)?;
         let closed = Some(Stage::Returning(Some(Outcome::Closed)));
         match self.stage {
             Stage::Returning(outcome) => self.send_back(world, outcome),
-            Stage::Reclaimed(drain, verdict) => {
-                match self.outcome(world, drain, Class::Decision)? {
-                    QuorumOutcome::Confirmed => {
-                        let group = world.group_of(at);
-                        world.servers[at].pops.confirm(group, &[verdict]);
-                        self.run(world, Target::AsPrimary)
-                    }
-                    QuorumOutcome::Unknown => closed,
-                }
-            }
+            Stage::Reclaimed(drain, verdict) => self.return_reclaimed(world, drain, verdict),
             Stage::Sending(wait) => self.await_target(world, wait),
             Stage::Fetching(drain) => self.await_counts(world, drain),
             Stage::Executed(drain) => self.await_majority(world, drain),
@@ -181,6 +172,24 @@ impl<W: Work> Request<W> {
             _ if !engine.handles().readiness.is_ready() => closed,
             Stage::Routing | Stage::Blocked => self.route(world),
         }
+    }
+
+    fn return_reclaimed(
+        &mut self,
+        world: &mut Cluster,
+        drain: u64,
+        verdict: Verdict,
+    ) -> Option<Stage> {
+        let has_stored = self.outcome(world, drain, Class::Decision)? == QuorumOutcome::Confirmed;
+        let (at, group) = (self.at.0, world.group_of(self.at.0));
+        let is_back = world.with_keyspace(at, |keyspace, now_ms| {
+            keyspace.pop_records().return_popped(&self.reclaimed, has_stored, now_ms)
+        });
+        if !is_back? {
+            return Some(Stage::Returning(Some(Outcome::Closed)));
+        }
+        world.servers[at].pops.confirm(group, &[verdict]);
+        self.note_execution(world, Target::AsPrimary, Some(1))
     }
 
     /// The class of the request on a running machine. A read after WATCH is a decision unless that
@@ -239,23 +248,30 @@ impl<W: Work> Request<W> {
 
     fn run(&mut self, world: &mut Cluster, target: Target) -> Option<Stage> {
         let (at, role) = (self.at, world.role(self.at.0)?);
-        let holds_reply = target == Target::AsPrimary && role.holds_replies();
         let keeps_origin = role.is_unserved() && role.set_keeps_origin(KeyLevel::ByClass);
         let is_own = self.path.is_empty() && self.command.blocks();
         let pop_ticket = if is_own { Some(world.random.next()) } else { self.pop_ticket };
         let name = &format!("{PREFIX}{}", self.key);
-        let reply = world.with_keyspace(at.0, |keyspace, now_ms| match &self.reclaimed[..] {
-            [] => {
-                let execution = Execution { keyspace, name, at, pop_ticket, keeps_origin, now_ms };
-                self.command.execute(execution)
-            }
-            elements => keyspace.pop_records().return_popped(elements, now_ms).then_some(1),
+        let reply = world.with_keyspace(at.0, |keyspace, now_ms| {
+            self.command.execute(Execution { keyspace, name, at, pop_ticket, keeps_origin, now_ms })
         });
         if self.command.blocks() && reply.is_none() {
             self.arrives_ms = world.now_ms + BLOCKED_MS;
             return Some(Stage::Blocked);
         }
-        (world.executions, self.pop_ticket) = (world.executions + 1, pop_ticket);
+        self.pop_ticket = pop_ticket;
+        self.note_execution(world, target, reply)
+    }
+
+    fn note_execution(
+        &mut self,
+        world: &mut Cluster,
+        target: Target,
+        reply: Reply,
+    ) -> Option<Stage> {
+        let at = self.at;
+        let holds_reply = target == Target::AsPrimary && world.role(at.0)?.holds_replies();
+        world.executions += 1;
         (self.executed, self.ordinal) = (Some((world.now_ms, reply)), world.executions);
         let drain = world.engine(at.0)?.handles().progress.ticket();
         self.written = self.command.writes().then_some(Written { at, drain });
