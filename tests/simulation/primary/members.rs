@@ -91,5 +91,7 @@ fn a_minority_that_has_removed_its_majority_and_was_removed_by_it_can_be_given_u
     assert_eq!(run.call(0, "id", Command::Incr), NO_QUORUM);
     assert_eq!(run.finish(), Ok(()));
     assert_eq!(run.call(0, "id", Command::Incr), Outcome::Answered(Some(2)));
-    assert_eq!(super::Profile::Members.run(8_251_883), Ok(()));
+    for seed in [8_251_883, 9_500_111] {
+        assert_eq!(super::Profile::Members.run(seed), Ok(()));
+    }
 }

@@ -297,16 +297,21 @@ impl Run {
         Ok(())
     }
 
-    /// Whether a machine and the primary of a majority have removed each other.
+    /// Whether a machine and a node of the majority have removed each other, and the machine tells
+    /// its operator so. It does not matter which node of the majority is the primary.
     fn is_kept_apart(&self, at: usize) -> bool {
         let has_removed = |by: usize, other: usize| {
             self.world
                 .roster(by)
                 .is_some_and(|it| it.member(NodeId::new(other as u32 + 1)).is_none())
         };
-        (0..self.world.nodes.len()).any(|other| {
-            self.world.serves_as_primary(other) && has_removed(at, other) && has_removed(other, at)
-        })
+        let is_of_majority = |node: usize| {
+            self.world.primary_at(node).is_some_and(|primary| self.world.serves_as_primary(primary))
+        };
+        let is_rival = |other: usize| {
+            is_of_majority(other) && has_removed(at, other) && has_removed(other, at)
+        };
+        (0..self.world.nodes.len()).any(is_rival) && self.world.status(at).standoff.is_some()
     }
 
     /// Ends all faults, reads all that is left, and judges the history.
