@@ -1,5 +1,19 @@
 //! What the nodes of a cluster share about a user that a command has changed, and whether that
-//! change or a node's own files are in force. docs/design/users.md has the rules.
+//! change or a node's own files are in force.
+//!
+//! The shared set has three kinds of members:
+//!
+//! - `NAME change MS RULES`: the user has had these rules since this Unix time. No rules mean that
+//!   the user is deleted. The greatest member wins.
+//! - `NAME file DIGEST`: the change overrides a file that says this about the user. The digest is
+//!   the XXH3 of the line's rules or of `requirepass`, or 0 if the file has no line.
+//! - `NAME saved NODE`: this node has written the user to its file.
+//!
+//! A change holds on a node unless that node's file was edited after the change. The node tells
+//! that by the digest, because a file has no reliable time. The digest is of the line's words and
+//! not of its permissions, because a new release has other commands in its categories. A node that
+//! runs while a change arrives applies the change in any case, and adds its own digests. ACL SAVE
+//! and CONFIG REWRITE add the digests of what they write.
 
 use std::collections::{BTreeMap, BTreeSet};
 

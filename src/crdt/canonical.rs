@@ -1,5 +1,9 @@
 //! Canonical byte encoding of the live part of a state. Equal live states give equal bytes, so
 //! digests and fingerprints are hashes of these bytes.
+//!
+//! The earlier heartbeats of a set's member count as live. A node that lacks one shows the same
+//! member, but its SREM would not remove the member on other nodes. Only the heartbeats that had
+//! expired by the latest one are left out, because some nodes may have collected them.
 
 use super::{Counter, CounterCell, DeadlineRegister, FloatCell, Kind};
 use headcount_base::codec::{put_varint, put_varint_128};

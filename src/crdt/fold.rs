@@ -6,7 +6,9 @@
 //! *commit* resets the counterweight and the retired cells. So a deletion that is concurrent with
 //! the commit has seen the sum, and one that has not seen the sum prevents the commit.
 //!
-//! The sum has the stamp of the oldest retired cell, and the counterweight that of the newest.
+//! The sum has the stamp of the oldest retired cell, and the counterweight that of the newest. Both
+//! belong to replicas with the node id 0, and the next fold includes the sum. Cells that are partly
+//! reset are not folded, and neither are scores whose sum would be rounded.
 
 use super::ReplicaMap;
 use super::fold_cell::FoldCell;

@@ -1,5 +1,5 @@
 //! Opens and accepts the connections on which nodes forward commands. They use the `cluster-port`,
-//! its secret and its TLS. docs/design/forwarding.md says what is sent on them.
+//! its secret and its TLS. `server/link` says what is sent on them.
 
 use super::dial::{connect, set_options, set_sending_options};
 use super::shared::PeerContext;

@@ -1,9 +1,16 @@
-//! Tunnels: connections between two members that run through a third one, the *relay*
-//! (docs/design/regions.md).
+//! Tunnels: connections between two members that run through a third one, the *relay*.
+//! `replication/peers/peer/detour.rs` decides when a node needs one.
 //!
 //! The origin dials the relay, proves the secret, and names the target by its node id. The relay
 //! dials the target, and from then on copies bytes. Origin and relay drop their own TLS, so the
 //! handshakes and the encryption run from end to end.
+//!
+//! The origin never names an address. The relay checks that both ends are members, and dials the
+//! address of its own direct connection to the target, so a tunnel has one hop. The relay closes a
+//! tunnel when either half closes, when one of the nodes leaves or restarts, or when the secret
+//! changes. The peers' thread copies the bytes, so a long command on the relay stalls its tunnels.
+//!
+//! Forwarding links take the relay of their node's connection. Keepalives are only sent directly.
 
 use super::dial::{CONNECT_TIMEOUT, Introduced, introduce, set_options, set_sending_options};
 use super::forwarding::{connect_to_peer, open};

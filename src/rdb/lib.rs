@@ -6,8 +6,20 @@
 //! hashes share. Lengths in the file allocate nothing in advance, so a damaged one cannot exhaust
 //! memory.
 //!
-//! Values of types that Headcount does not support are skipped and reported. See docs/design/rdb.md
-//! for the layouts.
+//! Values of types that Headcount does not support are skipped and reported. The heads of `types`,
+//! `stream` and `reader` have the layouts that Redis does not document.
+//!
+//! An RDB file begins with `REDIS` and four digits, or with `VALKEY` and three. A DUMP payload does
+//! not name the server: versions from 80 on are Valkey's. A file that begins with `VCS` was
+//! compressed as a whole by Valkey 10, and is refused.
+//!
+//! | version | written by |
+//! |---|---|
+//! | 1 to 8 | Redis up to 4.0; without a checksum before version 5 |
+//! | 9, 10, 11 | Redis 5 and 6, 7.0, 7.2; Valkey up to 8 writes 11 |
+//! | 12, 13, 14 | Redis 7.4 to 8.4, 8.6, 8.8 |
+//! | 15, 17 | Redis 8.10, 8.12 |
+//! | 80, 81, 82 | Valkey 9.0, 9.2, 10.0 |
 #![warn(unreachable_pub)]
 
 mod error;

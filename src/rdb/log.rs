@@ -1,5 +1,9 @@
 //! Reads append-only files: commands in the form in which clients send them, and timestamp lines
 //! that begin with `#`. The file may begin with an RDB file (Redis 4 to 6).
+//!
+//! The field `aof-preamble` or `aof-base` of that RDB file is 1. Redis 7 and later keep several
+//! files in a folder. A manifest lists them, one on each line: `file NAME seq NUMBER type TYPE`.
+//! The type is `b` (base), `i` (incremental) or `h` (history, which is not read).
 
 use super::error::{Damage, Problem};
 use super::input::{ByteSource, RdbInput, Result};

@@ -1,4 +1,21 @@
 //! Reads an RDB file as a sequence of entries.
+//!
+//! Redis does not document these opcodes. The notation is that of `types`.
+//!
+//! | server | opcode | meaning | layout |
+//! |---|---|---|---|
+//! | Redis Enterprise | 107 | how recently the next key was used | length |
+//! | Redis Enterprise | 121 | a slot | length |
+//! | Redis | 241 | the next key is not to be evicted | |
+//! | Redis | 242 | a template of field names | length: its number; n × (string) |
+//! | Redis | 243 | module metadata of the next key | n × (4 bytes; parts as in a module's value) |
+//! | Valkey | 243 | slots that were being imported | string; n × (two lengths) |
+//! | both | 244 | the sizes of a cluster slot | three lengths |
+//!
+//! KeyDB stores the deadlines of set members after their key, in pairs of information fields
+//! (opcode 250): the member, and the time in milliseconds. Headcount writes the same fields for
+//! sets, sorted sets and hashes. It writes a limit as up to three fields: the name, the deadline if
+//! there is one, and the DUMP payload.
 
 use super::error::{Damage, Problem};
 use super::functions::FUNCTION2;
@@ -18,7 +35,7 @@ const CHECKED_VERSION: u32 = 5;
 /// Opcode of an information field (AUX in Redis): a name and a value that describe the file.
 pub(super) const FIELD: u8 = 250;
 
-// The information fields that carry data, which Redis ignores. See docs/design/rdb.md.
+// The information fields that carry data, which Redis ignores.
 pub(super) const MEMBER_NAME: &[u8] = b"keydb-subexpire-key";
 pub(super) const MEMBER_DEADLINE: &[u8] = b"keydb-subexpire-when";
 pub(super) const LIMIT_NAME: &[u8] = b"headcount-limit-name";

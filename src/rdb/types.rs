@@ -1,4 +1,39 @@
-//! Maps the type byte of a value to its type and encoding. See docs/design/rdb.md for the layouts.
+//! Maps the type byte of a value to its type and encoding.
+//!
+//! In the layouts below, a *length* is Redis's variable-length number, and a *string* has Redis's
+//! string encoding. A *listpack* is a string that contains one. `n × (…)` is a length, followed by
+//! that many repetitions. Numbers of 8 bytes are little-endian. `stream` has the layouts of
+//! streams.
+//!
+//! The types of Redis:
+//!
+//! - 22, a hash with expiring fields (release candidates of 7.4): n × (length: deadline or 0;
+//!   string field; string value).
+//! - 23, the same if small: a listpack of field, value, deadline or 0.
+//! - 24, a hash with expiring fields: 8 bytes: earliest deadline; n × (length: 0, or 1 plus the
+//!   time since the earliest deadline; string field; string value).
+//! - 25, the same if small: 8 bytes: earliest deadline; a listpack as in 23.
+//! - 28, an array: length: elements; length: 1 if a length with the insertion index follows; for
+//!   each element a length (its index), a length (0 or 3: string; 1 or 2: 8 bytes) and the value.
+//! - 29, a small hash with its field names (only in payloads): the names; a listpack of a template
+//!   number and the values. The names are a length of 0 and a listpack, or a length of 1 and n ×
+//!   (string).
+//! - 30, a small hash by template: a listpack of the template number and the values.
+//! - 31, a hash with its field names (only in payloads): names as in 29; a string for each value.
+//! - 32, a hash by template: length: template number; a string for each value.
+//! - 33, a bitmap: length; string. Before version 16 it is a rate limiter, as 36.
+//! - 34, a small set with expiring members: 8 bytes: earliest deadline; a listpack of member,
+//!   deadline or 0.
+//! - 35, a set with expiring members: 8 bytes: earliest deadline; n × (length as in 24; string).
+//! - 36, a rate limiter: length.
+//!
+//! The types of Valkey:
+//!
+//! - 22, a hash with expiring fields: n × (string field; string value; 8 bytes: deadline or -1).
+//! - 23, a path hash: n × (string path; n × (string field; string value)).
+//! - 24, a set with expiring members: n × (string member; 8 bytes: deadline or -1).
+//!
+//! KeyDB's type 64 is a cron job: string; 16 bytes; n × (string); n × (string).
 
 use super::kind::Kind;
 use super::packed::PackedFormat::{Intset, Listpack, Ziplist, Zipmap};

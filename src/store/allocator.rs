@@ -4,6 +4,10 @@
 //! it has taken from the system. So a wrapper around the allocator counts every allocation. Each
 //! thread keeps its own sum, and moves it to the global total when it reaches `FLUSH_BYTES`, which
 //! is therefore the largest error per thread. A thread that reads the total adds its own sum first.
+//!
+//! The resident memory is higher, because mimalloc rounds sizes up: to a multiple of 16 up to 128
+//! bytes, and by up to a quarter above that. It also keeps freed memory for later. The server turns
+//! transparent huge pages off, because they become resident 2 MB at a time.
 #![allow(unsafe_code)]
 
 use std::alloc::{GlobalAlloc, Layout};

@@ -1,5 +1,5 @@
 //! Decides where a request is executed, by the route in its command's row, and adds it to the
-//! session's round if that is another node (docs/design/forwarding.md).
+//! session's round (`request/forwarding.rs`) if that is another node.
 
 use super::routing_primary::note_placement;
 use super::*;

@@ -1,9 +1,21 @@
-//! A forwarding round: the requests of one batch that other nodes execute
-//! (docs/design/forwarding.md).
+//! A forwarding round: the requests of one batch that other nodes execute.
 //!
 //! The dispatcher collects them while it executes the batch's other requests. Each forwarded
 //! request remembers its position among the local replies. The connection then sends one part to
 //! each node group, and inserts the replies at these positions.
+//!
+//! The next batch begins when the round has been answered. A round keeps these invariants:
+//!
+//! - Requests for one slot keep their order. A round is routed by one snapshot of the slots'
+//!   owners, and a request runs locally only if that snapshot agrees.
+//! - The context is the same for a whole round. A command without keys, such as SELECT or PUBLISH,
+//!   waits for the round before it. A blocking command and WATCH end their round. An EXEC with
+//!   watches, or with commands for the origin, is a round of its own.
+//! - A request for several groups does nothing if one of them is down, because all targets are
+//!   found before any part is sent.
+//! - Libraries precede their use. The origin sends FCALL when the target has its libraries. A
+//!   target answers a transaction that has changed a library when all online nodes have the change.
+//!   Both wait for at most 3 seconds.
 
 use crate::Args;
 use crate::registry::{self, CommandEntry};

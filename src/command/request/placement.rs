@@ -1,5 +1,5 @@
 //! Decides what a request needs of the primary of its group, by its class and the levels of its
-//! keys (docs/design/order.md).
+//! keys (docs/design/primary.md).
 
 use crate::registry::CommandEntry;
 use crate::request::queue::Queue;

@@ -1,8 +1,18 @@
-//! Makes a change of users hold on all nodes of a cluster (docs/design/users.md).
+//! Makes a change of users hold on all nodes of a cluster. `acl/history.rs` has the format, and
+//! says when a node's own files win.
+//!
+//! A command first waits until its node has all that a majority of its group has, by the questions
+//! of SYNCED. Unlike SYNCED it does not ask every member, so it also fetches what a peer has from
+//! other writers. Otherwise `ACL SETUSER ann +get` on a lagging node would bring a deleted user
+//! back with her password.
 //!
 //! A command changes its own node, and notes that in its session. Once the connection holds no key,
 //! it calls [`share`], which writes the change to a replicated set. Every node calls [`follow`]
 //! before it accepts a connection or runs a batch of requests.
+//!
+//! The connection then waits until all online nodes have the write. Backups leave the set out. It
+//! has only hashes of passwords, so CONFIG SET sends `requirepass` itself to the online nodes. A
+//! node that has missed that message refuses ACL LOAD.
 
 use super::permission::catalog;
 use super::queue::{Queue, Queued};

@@ -4,6 +4,9 @@
 //! queue removes its oldest members first. If all dots of a replica up to a stamp are dead, that
 //! stamp in the reset vector says the same as their tombstones. Each replica computes the bound
 //! only for its own dots, because it is sure to know all of them.
+//!
+//! Sets have no bound. Their members are written again and again, and a new deadline may still
+//! revive a member that has expired.
 
 use super::dots::Dot;
 use super::{Collection, MemberDeadline, Value};

@@ -2,6 +2,10 @@
 //!
 //! A dot says when its deadline was set. A write that keeps the deadline repeats that stamp, so it
 //! does not override a command that its node has not seen (docs/design/expiry.md).
+//!
+//! A deadline does not apply to a member that was created after the deadline had passed, nor after
+//! a later HSET. Nodes without peers write dots without that stamp. These lose to dots that have
+//! one, and among themselves the latest dot decides.
 
 use super::{Structured, Value};
 use crate::{Tombstones, Write};

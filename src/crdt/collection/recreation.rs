@@ -3,6 +3,22 @@
 //! The write that creates a member resets what its node has of the old value. That is too much if
 //! another node has renewed the member, and too little if another node has more of the expired
 //! value. That other node *amends* the member before it merges the write.
+//!
+//! The write leaves *reasons*: dead dots that say which deadline had passed, and what a client may
+//! have removed before. The amendment depends on what the other node has:
+//!
+//! - More of the expired value: the node resets that, too.
+//! - A score that it has created after the deadline of the arriving score: the node adds a dot that
+//!   says so. A field has its stamp of creation anyway.
+//! - A renewal of the deadline that had passed: the node restores what was reset, in second counter
+//!   cells that all such nodes compute alike. These stay until the field is removed or overwritten.
+//! - Such second cells, or a removal of the original that has not seen them: the node resets the
+//!   second cells when it gets the other of the two.
+//! - An expired member that the write revives: the node sends the member unchanged, because a round
+//!   may have passed over it.
+//!
+//! A renewal within 100 ms of a first deadline restores nothing if the write arrives at once. It
+//! may be the HEXPIRE of the new window, on a node whose clock is behind.
 
 use super::counting::is_blank;
 use super::dots::{Dot, DotState, Dots};

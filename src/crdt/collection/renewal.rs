@@ -1,5 +1,14 @@
 //! What a delta leaves out of a member that this node has written again, because peers get it from
-//! other nodes or from an earlier delta (docs/design/replication.md, "What a batch holds").
+//! other nodes or from an earlier delta.
+//!
+//! A member that many nodes write is sent with only the latest two additions of other nodes, and
+//! their latest two changes of its deadline. The older dots come from their own writers, so a
+//! heartbeat takes the same room on nine nodes as on three. The two are repeated so that a removal
+//! also covers a heartbeat whose own network link is slow or broken. A removal carries all dots,
+//! and so does a write whose deadline a concurrent write may override.
+//!
+//! A new deadline of a field is sent without a value of 64 bytes or more, unless the field has
+//! increments.
 
 use super::dots::{Dot, Dots};
 use super::member::Member;

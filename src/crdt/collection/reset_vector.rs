@@ -1,9 +1,17 @@
-//! Deletes members by the reset vector, in a time that does not depend on their number
-//! (docs/design/replication.md, "Deleting a large collection").
+//! Deletes members by the *reset vector*, in a time that does not depend on their number. The
+//! vector has one stamp for each writer, and covers that writer's dots up to the stamp. The members
+//! that it does not cover move to a new table, and the deleting node sends a tombstone for each.
 //!
 //! In a set or list the vector replaces the tombstones. In a hash or sorted set it only abbreviates
 //! them: each node deletes the members whose writes it covers, and keeps their tombstones. A member
 //! with a concurrent write needs its tombstone from a node that has it.
+//!
+//! The vector does not say what was counted. So in a hash or sorted set, a node deletes only the
+//! members whose writes the vector covers entirely, also if they arrive later. That equals a
+//! concurrent DEL which has seen no more than the real one. A node that merges a concurrent write
+//! into such a tombstone forwards the result. The deleting node does so at the latest, because by
+//! R3 it gets all concurrent writes before it collects. Until then the writer still shows the
+//! member's old value.
 
 use super::deleted_table::DeletedTable;
 use super::dots::Dot;

@@ -1,4 +1,8 @@
 //! Hashes: collections whose members, the fields, each carry a counter.
+//!
+//! Each change of a field's counter gives the field a new dot, so a gap in the dot ranges reveals
+//! missing counts, too. DEL resets field by field. With a single stamp for all fields, an increment
+//! that the DEL had not seen would bring back all that its writer had counted before.
 
 mod value;
 mod view;

@@ -1,4 +1,13 @@
 //! Deltas: parts of a key's state, which peers merge into theirs.
+//!
+//! A new deadline is sent and logged without the string. The delta then has only the stamp at which
+//! the string was created, and a receiver that lacks the string pulls the key.
+//!
+//! A node that has only incremented a counter without a deadline sends only its own cell. Peers get
+//! the other cells from their writers. A peer that has missed one sees that in the version reports,
+//! and runs a round. A counter with a history is sent in this way even if it has a deadline. Under
+//! a quorum, a majority must have every count that a reply has included. So keys of
+//! `primary-prefix` leave out only the cells of writers that are not connected.
 
 use super::Key;
 use crate::{Collections, Counter, Field, Generation, Hash, LocalContribution, Members};

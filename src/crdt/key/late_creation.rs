@@ -4,6 +4,9 @@
 //! A node that has never heard of a key creates it under the same id as the others did. If it has
 //! expired there meanwhile, a merge would revive the old value, or end the new one. So each node
 //! first deletes what it has of the expired key.
+//!
+//! Each node deletes for itself, because the others may be down or lack its writes. The deadline
+//! counts as passed if the creator's clock says so, and that clock is at most 2 s ahead.
 
 use super::Key;
 use crate::deadline::REACH_MS;

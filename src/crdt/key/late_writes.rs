@@ -1,5 +1,5 @@
 //! Keeps the value that a primary serves from being hidden by a deposed primary's writes (Q9 in
-//! docs/design/quorum.md).
+//! docs/design/primary.md).
 //!
 //! A write that replaces a value resets all that it has seen. What is live after its merge was
 //! therefore written concurrently, and may have been acknowledged.

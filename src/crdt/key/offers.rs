@@ -3,6 +3,19 @@
 //! An EXPIRE that finds no key may have overtaken the write that creates it. It leaves an *offer*:
 //! a generation that has only the deadline, and that is never written to. A generation with a
 //! value and no deadline *adopts* the deadline of an offer, or of another generation.
+//!
+//! An offer applies to what is created up to 2 s after it. It also extends a deadline that had not
+//! passed when the offer was made. NX, XX, GT and LT compare with the offers that the node knows.
+//! GETEX leaves no offer, and neither does a command on a key with a `primary-prefix`.
+//!
+//! After a merge, a generation adopts only future deadlines and expired offers, because on a node
+//! that catches up a renewal may be in the next batch. At garbage collection it adopts any
+//! deadline.
+//!
+//! The adopted deadline keeps its tag, so that all nodes reach the same state. If that tag is too
+//! low or may be causally stable, the deadline gets the next stamp after it. A deadline that was
+//! set more than 100 ms after the creation may be that of a later window. It gets a stamp from up
+//! to 2 s before the creation, so that the generation's own EXPIRE wins over it.
 
 use super::Key;
 use super::dropped::{Dropped, DroppedPart};

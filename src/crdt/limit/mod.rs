@@ -10,7 +10,13 @@
 //! ([`crate::Structure::Reservations`]), however long a partition lasts. For the same reason, a
 //! named holder that releases or shortens its reservation stays in the collection until the earlier
 //! one would have expired: a node that has missed the change would otherwise bring it back.
-//! docs/design/replication.md says what prevents that after a DEL or a concurrent write.
+//!
+//! In two cases the writer of a name does not know the earlier expiry time:
+//!
+//! - A concurrent write lasts longer. A peer may have dropped the later write when the earlier one
+//!   arrives, so a node that merges both forwards the result.
+//! - DEL has removed the name. If the name is written again, it keeps a dead dot, and leaves a
+//!   tombstone when it expires with that dot.
 
 mod bucket;
 mod held_amounts;

@@ -1,4 +1,10 @@
 //! Deltas: parts of an overlay that peers merge into their state.
+//!
+//! A batch has only unstable cells. A whole state has its stable cells mixed with its unstable
+//! ones, so a merge of two states first joins what either shows, and then lets the unstable cells
+//! decide. A cell that is stable in only one state came with a node that has just joined, or is
+//! still unstable in the other state. A bit that is 1 in one state and 0 in the other comes from
+//! two backups. The state that has seen all that the other has seen decides that bit.
 
 use super::{Overlay, OverlayCells, UnstableCell};
 use crate::{GcCycle, ReplicaMap};

@@ -7,6 +7,21 @@
 //! have it. DEL and SET reset unstable cells one by one, and all stable cells together. The
 //! deleting node has seen all stable cells, because they became stable only after it had confirmed
 //! them. Rule R6 in docs/design/replication.md has the argument.
+//!
+//! A deletion that is new to this node covers all its stable cells. A member that has not collected
+//! a deletion may send it again, and that repetition must not remove what was written since. So a
+//! merge removes the stable cells only if both of these hold:
+//!
+//! - The deletion covers all stamps in `stable`. If this node has collected the deletion, at least
+//!   one stable cell was written since, and is not covered.
+//! - The deletion reaches beyond this node's `reset_vector`, or has the tombstone of a cell whose
+//!   stamp is in `stable`. After a causal gap, the deleting node may have lacked a cell that is
+//!   earlier than what it has reset of that writer. Such a cell must survive a repetition, but not
+//!   the next deletion, which may have the same vector.
+//!
+//! Each writer needs its own stamps, because the clocks of two writers do not say which one had
+//! seen the other's write. Separate stable cells for each writer would take the memory that stable
+//! cells save.
 
 mod bits;
 mod delta;

@@ -1,5 +1,11 @@
 //! The index of a stream: the writers and the order of arrival of its entries, and its other parts
 //! by name.
+//!
+//! The indexes keep a command from reading parts that it neither returns nor changes. They exist
+//! only in memory, and `tests/core/store/stream_indexes.rs` compares them with a scan. Some
+//! commands still read more. XPENDING with IDLE skips the pending entries that are younger, CLAIM
+//! those that are deleted, and trimming with ACKED the entries that are pending. After concurrent
+//! writes, `lag` counts the chunks between a consumer group and the nearer end of the stream.
 
 use super::arrivals::{Arrivals, LateEntry};
 use super::ledger::LedgerIndex;

@@ -1,4 +1,13 @@
 //! Decides which writes of retired writers a stream no longer needs (docs/design/folding.md).
+//!
+//! The leader lists the parts that it can fold, waits for R10, and checks them again. The commit
+//! then removes:
+//!
+//! - from a ledger, the writes of retired writers whose entries are all deleted and collected. One
+//!   such write stays, and gets their counts of added entries under its next stamp.
+//! - a progress part that only retired writers have written, if the latest progress part of its
+//!   consumer group includes it.
+//! - from group, progress, consumer and settings parts, the hidden writes of retired writers.
 
 use super::{GroupProgress, NodeLedger, PartKind, PartName, Stream, StreamPart};
 use crate::{PartFold, RetiredWriters};

@@ -1,6 +1,26 @@
 //! `single-server-view`: subscriptions, keyspace events, scripts and client-side caches cover the
-//! cluster. docs/design/view.md explains the protocol. In this module, "the view" is the
-//! single-server view, and never the membership view.
+//! cluster. In this module, "the view" is the single-server view, and never the membership view.
+//! `cluster-enabled yes` turns the view off, because cluster clients add up the replies of the
+//! nodes themselves, and a node cannot tell their connections from others.
+//!
+//! Each node replicates its subscription counts and tracking clients to all others. So commands are
+//! answered from local state, also in transactions and scripts, and messages go only to nodes that
+//! want them. `pairing`, `receipts` and `gaps` have the protocol.
+//!
+//! Each event is reported by one node:
+//!
+//! - The events of a command or an eviction: the node that executes it. A primary holds them back
+//!   with the reply. Merges publish nothing.
+//! - The events of an expiry: the primary of the slot's group, unless it reaches no majority.
+//! - A change of a key that a client has read: the node that has executed the read, also when that
+//!   node only merges the change.
+//! - A change for a client in BCAST mode: the node from which the client would read the key.
+//!
+//! The origin of a forwarding round tells the target the client's id, and whether its reads are
+//! tracked. The target records reads and writes under that id with the key locked, as for its own
+//! clients. A follower cannot tell whose update it merges, so it forwards the tracked reads of a
+//! client with NOLOOP to the primary. An invalidation can overtake the reply to the read that it
+//! concerns, so it waits in the client's inbox until the round's replies are sent.
 //!
 //! `SingleServerView::changing` is taken before the locks of channels, tracking and scripts, and
 //! `SingleServerView::state` after them. The holder of neither waits for a key or for the engine,

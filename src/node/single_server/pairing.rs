@@ -1,4 +1,17 @@
 //! Begins and ends the pairings with peers, and exchanges their packets.
+//!
+//! A *pairing* is a period in which two nodes have received all of each other's messages, in order.
+//! Two random tokens identify it, one from each node, and every packet has both.
+//!
+//! - When a connection with the peer begins or ends, the view is switched, or the peer falls
+//!   behind, this node draws a new token (0 if its view is off). It drops what the peer has said,
+//!   and sends an empty packet.
+//! - When a packet has a new token of the peer, this node drops what the peer has said. It queues a
+//!   snapshot of its own state if neither token is 0.
+//! - When a packet does not echo this node's token, only its published messages are applied.
+//!
+//! Nothing is sent again. The next snapshot replaces lost state, and dropped caches replace lost
+//! invalidations. A peer without a pairing gets all published messages, in ordinary frames.
 
 use super::client_ids::ClientIds;
 use super::gaps::Gaps;

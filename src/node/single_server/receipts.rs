@@ -2,6 +2,10 @@
 //!
 //! Messages are queued deep inside commands, also by the store's observer, which knows no session.
 //! So they are noted for the thread, whose connection takes them before it yields.
+//!
+//! Messages are numbered within a pairing, and acknowledged once they are applied or in the inboxes
+//! of their recipients. A connection holds back its replies and its forwarding round until its
+//! messages are acknowledged, or their pairings have ended.
 
 use super::SingleServerView;
 use super::member::{Member, Tokens};

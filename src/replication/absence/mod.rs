@@ -1,4 +1,9 @@
 //! Bounds the garbage that waits for absent members (R9). docs/design/absence.md has the argument.
+//!
+//! Deadlines of young names are collected, too, which changes how some writes of a returning member
+//! merge. Keeping the last deadline of each young name would let memory grow for as long as the
+//! member is away. Keeping only the offers would still lose a deadline whose EXPIRE has found
+//! another generation of the key.
 
 use crate::members::MembershipView;
 use crate::wire::FenceReport;

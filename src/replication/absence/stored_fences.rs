@@ -4,6 +4,14 @@
 //! until some node exchanges data with an absent member. Each node answers for its own contacts: it
 //! gives up its record of the fence before it has one. It also does so if a member is removed that
 //! may have had such a contact, because nobody can ask that member any more.
+//!
+//! - Fences nest. While a second node is away, the others build a fence without both. When that
+//!   node is back, the first fence continues, and what only the second fence has held is collected.
+//! - Names belong to one assignment of the slots. After a request for a move, all groups note their
+//!   names again, under the same id.
+//! - A *newcomer* has started without members in this boot, and has met neither an absent member
+//!   nor one that was removed since. It gets the names from a node of its group.
+//! - The names are logged again after a snapshot has begun, because the snapshot replaces the log.
 
 use super::name_pages::{ArrivedNames, page_of};
 use crate::wire::{FenceRecord, FenceReport, NamesId, NamesPage};

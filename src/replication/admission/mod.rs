@@ -3,6 +3,26 @@
 //!
 //! Both sides of a handshake judge by [`Admission::judge`]. Only the dialler acts on a verdict, by
 //! [`Admission::decide`]. Each node dials every other one, so each gets the verdicts of all.
+//!
+//! These cases need further rules:
+//!
+//! - A node that stays out because it was removed connects with no new node. The new node may not
+//!   have heard of the removal yet, and would merge the data.
+//! - A new node that has met only removed nodes counts as removed. So a joining node names in each
+//!   handshake the nodes that have admitted it, until all members have agreed on a view with it.
+//! - A node that has given up its data refuses those of its former peers that its judge does not
+//!   have as members, until it has joined. They may have been removed together with it, and it
+//!   would fetch the same data again.
+//! - A node that has refused a removed node within ten seconds does not give up its own data until
+//!   that node is back, because that node may be giving up its data to this one.
+//! - A new node takes over the confirmation of its peers, and closes its connections with a node
+//!   whose report lacks that confirmation. Otherwise it would carry old state between them.
+//! - Only a node's own group can replace its data. So a group that starts from old snapshots as a
+//!   whole keeps its keys, but hands over no keys of slots that have moved away.
+//! - An old copy that meets only an absent member merges into it, because that member cannot judge
+//!   by what was collected behind a fence. Refusing the member afterwards would lose its counts.
+//! - The files are set aside before the log records the empty start. A crash in between sets them
+//!   aside twice, and loses nothing.
 
 mod decision;
 mod provenance;

@@ -1,4 +1,12 @@
 //! Collects the states that a node sends in answer to a question.
+//!
+//! The sender may die after any answer, so no answer has half of a write:
+//!
+//! - Tombstones come with the rest of their writes (see `crdt/key/delta.rs`).
+//! - A state includes what is reset in it, because one SET or HSET both resets and writes.
+//! - A page of stream entries has their IDMP tokens. Otherwise a retry would add its entry again.
+//! - The causal context of a large collection comes last. Otherwise a DEL between two pages would
+//!   remove members that the deleting node has not seen.
 
 use super::recent_merges::{Lacked, RecentMerges};
 use crate::settings::PageSize;

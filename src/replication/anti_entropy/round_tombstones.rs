@@ -1,4 +1,7 @@
 //! The keys with which a round ends, because no digest may have shown them.
+//!
+//! A key counts as expired here by the latest time that the clock has shown, because it may have
+//! left the digests before the clock was set back.
 
 use super::answer::AnswerDraft;
 use crate::tombstones::SharedTombstones;

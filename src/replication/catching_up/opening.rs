@@ -1,5 +1,10 @@
 //! Tells the *gate* (`service::readiness`), which decides whether clients are served, how far this
 //! node has caught up.
+//!
+//! The node needs all that each serving peer of its group had when they met. A round brings that.
+//! So do batches, once `holds` covers the peer's first report, if the node has ever compared itself
+//! with that peer or, with one group, with any serving peer. An unfinished fetch is stored in the
+//! `ReplicaState`, so that a restart does not take a part of the data for all of it.
 
 use super::CatchingUp;
 use crate::caller::Now;

@@ -9,6 +9,9 @@
 //! end before it can act on it, so the client's node repeats its missed replies whenever the roster
 //! changes. A verdict that is dropped leaves an element popped, so that none is delivered twice.
 //! All times are monotonic.
+//!
+//! An element stays popped if no verdict arrives within an hour, or if its slot has moved. Returned
+//! elements of different clients may change places.
 
 use super::HOPS_MAX;
 use headcount_base::MonoMs;

@@ -4,6 +4,16 @@
 //! target by a [`TargetSearch`]. Whenever its channel ends, [`Retries`] decides what becomes of the
 //! rest. That is sent again only if the target has said that it has not executed the requests, or
 //! if all of them may run twice.
+//!
+//! These rules apply to what is unanswered when a channel ends:
+//!
+//! - An EXEC with watches returns nil after CLOSED or GOODBYE, and otherwise ends with `UNKNOWN`.
+//! - A blocked request that was cancelled is answered as unblocked.
+//! - After CLOSED or GOODBYE, or if no request blocks and all may run twice, the requests are sent
+//!   to the next target, for up to 13 seconds. Without any use for a primary, that is 3 seconds.
+//! - A blocked request on keys that are not local is dispatched again. Under `single-server-view`
+//!   that holds only for XREAD with explicit ids, which cannot miss anything.
+//! - Anything else ends with `UNKNOWN`.
 
 use headcount_base::MonoMs;
 

@@ -1,4 +1,4 @@
-//! The decisions of forwarding, against the tables of docs/design/forwarding.md.
+//! The decisions of forwarding, against the rules in the heads of this folder's modules.
 
 use super::*;
 use headcount_base::MonoMs;

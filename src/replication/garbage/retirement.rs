@@ -3,6 +3,10 @@
 //!
 //! Retired writers would otherwise add up in version vectors, in deltas and in keys. In keys,
 //! [`folding`](crate::folding) replaces their counts by one sum.
+//!
+//! Once folding has begun, a node that has run for 20 seconds gives up its earlier epochs. A node
+//! in a crash loop keeps using them. The cells of a retired replica stay while any member remembers
+//! a repeated command of ONCE by that replica.
 
 use super::Garbage;
 use crate::batch_logs::LogEffect;

@@ -4,6 +4,10 @@
 //! node that starts with data on disk chooses an epoch for which that is known ([`Epochs`]). Its
 //! disk may be an old copy, though, so the node first asks the members, and those that have met a
 //! later boot refuse it. If they do not all answer in time, it writes in a fresh epoch.
+//!
+//! A node that is given no peer takes a fresh epoch, too, because its directory may be a copy from
+//! before other nodes dialled it. With 16 epochs a node relies on its disk instead. Otherwise a
+//! node that restarts again and again while a member is down would collect more and more epochs.
 
 mod epochs;
 

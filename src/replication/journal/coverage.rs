@@ -9,6 +9,10 @@
 //!
 //! To the replication protocol this is a very slow disk. The node reports only what recovery would
 //! read, so no peer drops a tombstone before a snapshot has it.
+//!
+//! After a crash the node abandons its open epochs, even if the peers return all that they have of
+//! them, because a backup may have more. It serves clients after a round with a peer. A regular
+//! shutdown takes a snapshot and logs until the process ends, so the next start lacks nothing.
 
 use super::{Journal, JournalRecord, SUSPENDED, has_states};
 use crate::wire::VersionVector;

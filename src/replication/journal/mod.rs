@@ -5,6 +5,14 @@
 //! Records are handed to the disk in *record groups*, as in a group commit. The node confirms
 //! nothing to its peers before the record group is durable. docs/design/file-format.md describes
 //! the payloads.
+//!
+//! Stamps are reserved on disk for three seconds ahead of the clock. A start continues after the
+//! reserved stamps only if the clock is more than three seconds behind them, which means that it
+//! was set back. If a start always did, its writes would win over later writes of other nodes.
+//!
+//! If the disk is slow, up to 64 MB of records wait in memory. Beyond that, keys stay dirty and
+//! connections are not read. A snapshot counts only when the log is durable up to the last state
+//! that was read, because a state may have half of what a command did.
 
 mod collections;
 mod compat;

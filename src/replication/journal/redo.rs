@@ -3,6 +3,9 @@
 //! The file gets the records that wait for the log, and then the open batch as a draft. So it holds
 //! a beginning of what the log would have got, and recovery needs only one further rule: that for
 //! a batch which was never closed.
+//!
+//! The peers may have a longer version of that batch. So after a start it counts for `may`, but not
+//! for `holds`, while its epoch is open.
 
 use super::collections::leave_out_tombstones;
 use super::kinds::DROPPED;

@@ -4,6 +4,12 @@
 //! an absent one among them. Otherwise nodes that were replaced would soon outnumber the others,
 //! and nobody could remove them. As in Raft's joint consensus, the old and the new electors both
 //! decide until a majority of each knows of the change.
+//!
+//! A member is removed without an operator if another node has run at its address for a minute, if
+//! a new member took its place among the electors seven days ago, or if `node-forget-after` has
+//! passed. A member at whose address another node runs counts as present, because no node can be on
+//! the other side under that address. Nodes store the minutes of the seven days and take the
+//! highest count from each other, so restarts do not reset it.
 
 use super::MembershipView;
 use crate::wire::{Departures, Electorate, Electors};

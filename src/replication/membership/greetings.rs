@@ -3,6 +3,12 @@
 //! In a handshake each node judges whether the data of the two may merge (R8). If not, the node
 //! that was dialled sends its *verdict* to the dialler. The node that gives a verdict is its
 //! *judge*.
+//!
+//! A copy of a running node has the same id and epochs. If both were members, a merge would keep
+//! the higher of their counts instead of the sum (R1). So a node refuses its own id with another
+//! nonce, and a second boot of a peer to which it is connected. The copy does not take a new id by
+//! itself, because it cannot know when it was made. It could not tell its own later counts from the
+//! original's, and would bring back what the members have deleted since.
 
 use super::Membership;
 use crate::batch_logs::{BatchLogs, Cluster};

@@ -3,6 +3,9 @@
 //!
 //! An *incarnation* is the identity under which the members know a node's data. A node that gives
 //! up its data, or has started from an old copy of it, continues as a new incarnation.
+//!
+//! After CLUSTER RESET the node continues as an empty incarnation that knows no other node, because
+//! its tombstones must not remove anything in a cluster that it joins later.
 
 use super::Membership;
 use crate::admission::{Decision, OwnData, Provenance};

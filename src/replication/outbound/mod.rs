@@ -2,6 +2,10 @@
 //!
 //! A drain takes the changed keys out of the store, and appends them to the batch log as one batch.
 //! A batch stays there until all members have it, within a size limit.
+//!
+//! An idle node ends a batch at once, up to eight times in a row. After that it ends one every 5
+//! ms, unless a client waits for peers. One drain is kept beyond the size limit, for a second at
+//! most, until it has been sent to the peers that keep up.
 
 mod atomic_writes;
 mod batch_log;

@@ -2,6 +2,10 @@
 //!
 //! Only such a backlog is worth skipping. Batches are better than a round in every other way: they
 //! arrive in the order of the writes, and nobody has to scan anything.
+//!
+//! A backlog is skipped if it would take over two seconds, a round would cost less than half, and
+//! it has no multi-key commands. Sockets take only 128 kB that they cannot send, so the backlog
+//! stays where it can be measured.
 
 use crate::caller::Now;
 use crate::outbound::BatchLog;

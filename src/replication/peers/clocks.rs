@@ -3,6 +3,14 @@
 //! Stamps never go back, so a wall clock that is far ahead for a moment would leave its node with
 //! stamps from the future until all clocks have caught up. The section "Clocks" of
 //! docs/design/replication.md explains the rules that prevent this.
+//!
+//! A node knows a peer's clock from the last acknowledgement and its own monotonic clock, which
+//! does not jump. Each tick sets the limit for the stamps until the next tick. If that tick is
+//! late, as after a pause of the process, commands raise the limit by the monotonic time that has
+//! passed. Their writes would otherwise lose to earlier ones of other nodes.
+//!
+//! A stamp is refused only if it is ahead of both the receiver's wall clock and its latest stamp.
+//! So nodes whose clocks were all ahead keep accepting each other's writes.
 
 use super::PeerTable;
 use super::clock_offset::ClockOffset;

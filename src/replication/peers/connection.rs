@@ -1,5 +1,9 @@
 //! The connections between this node and a peer: one that this node dialled, on which it sends, and
 //! one that the peer dialled.
+//!
+//! A newer connection of a peer replaces the older one, from which nothing more is read. A
+//! connection is closed after a silence of a third of `cluster-node-timeout`, and at least 1.5 s.
+//! Any bytes count as a sign of life, because a large frame may take long.
 
 use super::HeldFrames;
 use super::backlog::Backlog;

@@ -1,5 +1,46 @@
-//! What differs for peers in other regions (docs/design/regions.md): they may be silent for longer,
-//! their batches wait for bundles, and a node that loads its data prefers its own region to them.
+//! What differs for peers in other regions: they may be silent for longer, their batches wait for
+//! bundles, and a node that loads its data prefers its own region to them.
+//!
+//! A peer is *near* if both nodes have the same region, and *far* if their regions differ. The way
+//! to a far peer is *long* if a round trip takes 10 ms or more. On a long way, a connection is
+//! closed only after a whole `cluster-node-timeout` of silence. The roster still counts the peer as
+//! silent after the shorter time, so a failover takes no longer than within a region.
+//!
+//! # Bundles
+//!
+//! On a long way, batches wait for half of the round trip, and for 50 ms at most. They are released
+//! at once in these cases:
+//!
+//! - No batch was sent during that time, or 16 kB wait.
+//! - WAIT, a vote, a probe, SYNCED or the recorder waits for their confirmation.
+//! - A heartbeat, a published message or a message of Paxos is sent.
+//! - A batch changes a limit, the node stops, or `maxmemory` leaves a window of under 64 kB.
+//!
+//! # One copy for a region
+//!
+//! A loading node begins no round with a far peer that has data while any of these holds:
+//!
+//! 1. A near peer of its group serves clients, and has not been asked.
+//! 2. The node is empty, and a near peer of its group says that it fetches from afar.
+//! 3. The node is empty, and a near peer of its group with a lower id is loading, and has been
+//!    connected for under 3 seconds.
+//! 4. The node has known of a member of its group for under a second, and is not connected to it.
+//!
+//! Otherwise the node fetches from afar, and says so in its notice. Of two nodes that do so at
+//! once, the higher id gives way. The waiting nodes refuse clients for as long as the fetching node
+//! does, even if the region is cut off. If a region has missed more than `cluster-window` holds,
+//! each of its nodes pulls the difference itself.
+//!
+//! # Why batches are not relayed
+//!
+//! One node could receive each batch for its region, and forward it. That would save at most two
+//! thirds of the traffic with three nodes, and would break these rules:
+//!
+//! - R1: an epoch closes when nothing older is in flight, but a relay may still hold batches.
+//! - R2, and so R3, R5 and R6: a version report would overtake the relayed batches that it covers.
+//! - R4: only the writer knows from which batch a new member may be served.
+//! - R7: a relay must never acknowledge for other nodes.
+//! - R8: a refusal assumes that closed connections deliver nothing more.
 
 use super::{PeerState, PeerTable};
 use crate::caller::Now;

@@ -4,6 +4,9 @@
 //! its traffic would grow with the square of the number of nodes. Other groups need these reports
 //! only to collect garbage, which can wait. So they get theirs in turn, a few in each second. Peers
 //! in other regions get one in each second, and more only while they wait for a confirmation.
+//!
+//! A report goes to another group at once if the view, the connections, the progress of a move or
+//! an ended batch log has changed, and when a step of a move waits for it.
 
 use super::PeerTable;
 use crate::caller::Now;

@@ -1,5 +1,9 @@
 //! Compares a backup with those that were merged before. That tells which of their counter cells a
 //! folded sum includes (docs/design/folding.md).
+//!
+//! A state from before a fold is usually recognised by its oldest retired cell. If it lacks that
+//! cell, version vectors decide: a cell is reset if the node of the newer backup held all batches
+//! of the cell's writer.
 
 use crate::wire::vector::join;
 use crate::wire::{PayloadOrigin, VersionVector};

@@ -1,5 +1,11 @@
-//! What a connection does so that a blocked request loses nothing unnoticed
-//! (docs/design/forwarding.md#blocking-pops).
+//! What a connection does so that a blocked request loses nothing unnoticed.
+//! `replication/forwarding/pops.rs` explains the tickets and verdicts.
+//!
+//! A blocked request returns to its origin when its slot moves or its target shuts down. The target
+//! rewrites the request with the rest of its timeout, and with the ids to which `$` was resolved.
+//! So the timeout holds without comparing the clocks of two nodes. The request also returns if its
+//! origin is in the target's group and goes offline, so that elements go to clients that can be
+//! reached.
 
 use super::Connection;
 use super::exchange::{Exchange, UNKNOWN};

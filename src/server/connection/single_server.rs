@@ -1,4 +1,4 @@
-//! What a connection does for `single-server-view` (docs/design/view.md).
+//! What a connection does for `single-server-view` (see `node/single_server`).
 
 use super::Connection;
 use crate::link::{Channel, ChannelTracking};

@@ -2,6 +2,8 @@
 //!
 //! A frame is its kind (1 byte), its channel and the length of its payload (8 bytes each, little
 //! endian), and the payload.
+//!
+//! Structures in a payload are encoded by postcard.
 
 use headcount_script::Digest;
 use serde::{Deserialize, Serialize};

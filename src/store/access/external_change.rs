@@ -1,4 +1,16 @@
 //! The changes that clients of an external writer make, and how each is applied to a key.
+//!
+//! A change affects only what the external writer has written itself, except around deadlines:
+//!
+//! - A new deadline applies to the whole key, unless another writer has set the deadline later.
+//! - If the key has expired or was evicted in the source, it is removed under the same condition.
+//! - If a field or member is removed after it has expired here, all that remains of it is removed,
+//!   including what other writers have written.
+//! - If a field is written after it has expired here, it begins from nothing, unless the source has
+//!   not removed it and may have written before the deadline. An increment of a field that has no
+//!   deadline in the source (`lasting`) always begins from nothing.
+//! - If the source has renewed a key within its last two seconds and the key has expired here
+//!   meanwhile, the key is created again from its DUMP.
 
 use super::external_lists::{pop, put_element, splice};
 use super::external_names::{NameEdit, edit_names};

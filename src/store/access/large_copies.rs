@@ -1,5 +1,10 @@
 //! Copies a large collection straight to another key. A [`Value`](super::value_snapshot::Value) in
 //! between would take several times its memory.
+//!
+//! In a cluster, RENAME sends every member again, in one batch. A record that only named both keys
+//! would lose data: a peer with concurrent writes to the source could not rebuild the result, and
+//! the writer may fail before it is asked. Moving the members in steps would leave half a key after
+//! a crash.
 
 use super::value_snapshot::{Copies, deadlines};
 use crate::forms::Entry;

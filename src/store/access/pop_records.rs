@@ -1,5 +1,5 @@
 //! The records of blocking pops on a primary, by which any later primary can return the
-//! elements whose reply has not arrived (Q7 in docs/design/quorum.md).
+//! elements whose reply has not arrived (Q7 in docs/design/primary.md).
 //!
 //! Three hidden keys have them, and are replicated and stored like any key:
 //!

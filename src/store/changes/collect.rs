@@ -3,6 +3,16 @@
 //! Once all members have confirmed that they hold what this node held when it closed a GC cycle,
 //! the caller *collects* the keys of that cycle. Expired generations take two more steps: the
 //! caller marks them as *causally stable*, and *drops* them once all members have done the same.
+//!
+//! A deleted key keeps its deadline, which has to end whatever survives the deletion. Once the
+//! deletion is collected and the key is still empty, the node resets the deadline. That reset is
+//! confirmed like a deletion, and only then is the key dropped. Two cases need more:
+//!
+//! - A deadline without a value revives the key on this node. The node forwards the key, because
+//!   other members may have dropped the expired value. They would find the key empty, and reset the
+//!   deadline.
+//! - A deadline arrives for a key of another group. The node drops it, or it would find the key
+//!   empty and have all nodes reset the deadline.
 
 use super::OldNames;
 use crate::forms::{DIRTY, EXPIRED, Entry, HAS_TOMBSTONES};

@@ -11,6 +11,26 @@
 //! All but these last two are *compact* forms. `smallest_form` chooses the form, and `whole_key`
 //! converts between a form and the whole state. `merge_in_place` merges without that conversion.
 //! `superseded` holds expired generations apart from the state.
+//!
+//! An entry takes 48 bytes: 24 for the name (up to 23 bytes in place), 16 for the state, 4 for its
+//! usage, and 4 for flags and the writer. A node with peers also keeps a fingerprint of 8 bytes. On
+//! the heap, a form takes these bytes:
+//!
+//! | state | bytes |
+//! |---|---|
+//! | a counter that one node has incremented | none |
+//! | a counter that one node has incremented and decremented | 24 |
+//! | a counter of about three nodes that was never set | 32, or 48 after a decrement here |
+//! | an integer that one node has set and then incremented | 40 |
+//! | a string | 8, and its bytes |
+//! | a string over 4 kB, or over 256 bytes and changed in place | 40, and its buffer |
+//! | a string that SET with XX has written in a cluster | 48, and its bytes |
+//! | a number from INCRBYFLOAT | 15 if it is short and has one writer, else about 50 |
+//! | a deleted counter or string | none if it has one writer, else about 20 for each |
+//! | a whole key | 400 and more; with overlay cells 1,500 and more |
+//!
+//! A key has the same form on all nodes if only one node has written it. If a second node
+//! increments an integer that the first one has set, all nodes hold the whole key.
 
 mod access_error;
 mod atomic_counter;

@@ -3,6 +3,12 @@
 //! Peers need a tombstone for each deletion. If no other node has the data, none is needed: the log
 //! records which keys were removed, and a replay removes them as well. So a deletion takes the same
 //! time whatever the key holds, and leaves nothing to collect.
+//!
+//! A drain takes the removals and the states of a shard together, the removals first: the states
+//! belong to keys that were created again. A small collection that loses a member keeps no
+//! tombstone either, and so stays packed. For backups, such a deletion counts as collected at once.
+//! For 10 s after a state was merged from a backup, deletions leave tombstones, or the rest of the
+//! backup would be refused.
 
 use super::deferred_frees::Garbage;
 use super::keyspace::{Keyspace, db_of};

@@ -2,6 +2,20 @@
 //!
 //! Headcount itself stores the checkpoint, in the same transaction as the changes. So each change
 //! is applied once, even if `headcount follow` or the server is killed and restarted.
+//!
+//! The key is `headcount:follow:SOURCE`, followed by the options that select keys. Its value is:
+//!
+//! ```text
+//! replication-id offset database server-id copy-id segment offset-in-segment made-after-ms
+//! ```
+//!
+//! After its own restart, `follow` rebuilds its copy up to the checkpoint, and sends everything
+//! after the checkpoint to Headcount. If Headcount returns with an older checkpoint, `follow`
+//! rebuilds its copy as of that one.
+//!
+//! One group has to have all slots, because the checkpoint and the changes are one transaction. The
+//! checkpoint also belongs to one node. Another node may not have received the last changes yet,
+//! and they would count twice if `follow` continued there.
 
 use super::spool::SpoolOffset;
 use crate::cli::{KeyMap, ServerAddress};

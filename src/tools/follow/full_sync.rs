@@ -1,5 +1,11 @@
 //! Full synchronisation: loads all data of the source, and either writes it to Headcount or
 //! compares it with the earlier copy.
+//!
+//! The first copy deletes each key in Headcount and writes it again. If it is interrupted, it
+//! begins again. A later full synchronisation is needed if the source cannot continue its stream.
+//! The differences from the earlier copy then become a segment of their own, and reach Headcount
+//! like any other changes: an integer that has risen by 3 is an increment by 3. So what other
+//! writers have counted remains.
 
 use super::checkpoint::{Checkpoint, StoredCheckpoint};
 use super::error::FollowError;

@@ -6,7 +6,15 @@
 //! copy, finds out what has changed (`capture`), and sends only that change to Headcount
 //! (`external_writes`). A snapshot of the copy and the stream since then are also on disk
 //! (`spool`), and each transaction stores how far Headcount has got (`checkpoint`), so a restart
-//! neither loses nor repeats a change. See docs/design/follow.md.
+//! neither loses nor repeats a change.
+//!
+//! A change reaches Headcount as `GUEST key server-id age-ms deadline-ms change [argument …]`.
+//! Nothing expires in the copy by itself. The source sends a DEL for each key that has expired, and
+//! until then its commands see the key.
+//!
+//! `tools/transfer/replicated_command.rs` translates the commands that only a replica accepts. A
+//! command that still fails on the copy is counted in `left_out`. So are a DEL and a change that
+//! would lower a register, on a bitmap or HyperLogLog that clients of Headcount have changed too.
 
 mod back;
 mod capture;

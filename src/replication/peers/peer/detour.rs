@@ -1,5 +1,21 @@
 //! Decides when this node reaches one peer through a tunnel, and when it tries the direct way
-//! again (docs/design/regions.md).
+//! again. The node wants a tunnel in these cases:
+//!
+//! - It has not heard the peer for 1.5 s. A broken link reports no error.
+//! - A dial fails, although another member reached the peer when the dial began.
+//! - The peer arrives through a tunnel after a second of silence, or while this node has no
+//!   connection to it.
+//! - The peer says that it has not heard this node for 1.5 s. Only one of the two connections is
+//!   broken then, or the link drops large packets.
+//! - No forwarding link can be opened, and the peer is not busy.
+//! - Its tunnel closes, or its relay shuts down.
+//!
+//! The node asks the members that report a connection with the peer, the nearest first. A tunnel
+//! that works stays with its relay, even if a nearer relay appears.
+//!
+//! After a pause the node dials directly again, and the newer connection replaces the older one.
+//! Such a dial repeats its first frame for 10 kB, so that it fails on a link that passes only small
+//! packets. The new connection resumes after the last batch that has arrived, and needs no round.
 
 use super::PeerState;
 use crate::caller::{ConnectionId, Now};

@@ -1,4 +1,13 @@
 //! What this node sends to a peer, and how much of its batch log the peer has.
+//!
+//! A batch is acknowledged within 50 ms, or at once if its writer asks for that, as for WAIT. A
+//! node with a disk waits 250 ms after a batch of up to 512 bytes without ties, or acknowledgements
+//! would be a quarter of the traffic.
+//!
+//! An acknowledgement is also the heartbeat. It is sent ten times in `cluster-node-timeout`, but at
+//! least twice and at most five times a second. A version report is sent when more is durable, and
+//! when the view or the connections have changed. It is repeated once a second, unless the peer is
+//! *at rest*: it has no garbage and waits for nothing.
 
 use super::PeerState;
 use crate::caller::{ConnectionId, Now};

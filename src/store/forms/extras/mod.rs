@@ -1,4 +1,9 @@
 //! The parts of an entry that most entries do not need.
+//!
+//! A deadline is stored with its stamp and its writer, which decide between nodes. A string of up
+//! to 4 kB has its deadline after its bytes. That takes 8 bytes if one SET has written both, and
+//! otherwise 16 or 18. Any other state moves into a box of 32 bytes together with its deadline.
+//! Rare cases, such as tombstones of several GC cycles, need a box of 56 bytes.
 
 mod entry;
 

@@ -3,6 +3,13 @@
 //! A thread reads the source's replication offset many times a second. So `follow` knows whether
 //! Headcount has everything, and the earliest time at which a change can have been made, even if
 //! the change arrives much later.
+//!
+//! The replication stream has no timestamps. A command after an offset was written after the last
+//! answer that did not exceed that offset, and GUEST carries the age of that moment. So a write of
+//! a Headcount client since that moment counts as later. That is usually a window of 20 ms, but it
+//! includes all the time for which `follow` was not connected or the source did not answer INFO.
+//! The age leaves out the time until Headcount executes the transaction. If Headcount stalls, the
+//! changes of that one transaction count as made that much later.
 
 use crate::cli::Login;
 use crate::follow::checkpoint::ReplicationOffset;

@@ -4,6 +4,26 @@
 //! The first snapshot is `1.rdb`, as the source has sent it, and segment 1 follows it. When the
 //! changes outgrow the snapshot, compaction writes a new one as of an offset in a segment,
 //! `NUMBER-OFFSET.commands`, and earlier changes are removed.
+//!
+//! There is one spool for each source, server and selection of keys. Its other files are:
+//!
+//! | file | contents |
+//! |---|---|
+//! | `headcount.lock` | the lock that keeps a second process out |
+//! | `id` | a random number that names this copy |
+//! | `source` | the replication id under which the source's stream goes on |
+//! | `left-out` | a line for each reason why writes were left out, after their number |
+//! | `arriving`, `difference`, `renewed` | what is not complete yet |
+//!
+//! A segment has commands in the Redis protocol, and a `.commands` file has a RESTORE for each key.
+//! Both begin with this line:
+//!
+//! ```text
+//! headcount-follow 1 [replication-id offset [database]]
+//! ```
+//!
+//! The id and the offset are the position in the source's stream at which the segment begins. A
+//! segment without them holds the difference between two full copies.
 
 pub(crate) mod rebuild;
 pub(crate) mod segment;

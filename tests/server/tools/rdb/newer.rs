@@ -1,5 +1,5 @@
-//! Encodings of Redis 8, Valkey 9 and Valkey 10, built from the layouts in docs/design/rdb.md
-//! because none of these servers is available to the tests.
+//! Encodings of Redis 8, Valkey 9 and Valkey 10, built from the layouts in `src/rdb` because
+//! none of these servers is available to the tests.
 
 use headcount_rdb::{Entry, Kind, Problem, ReadError, read_payload};
 
