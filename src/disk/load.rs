@@ -1,4 +1,8 @@
 //! Loading the snapshot and the log into the store at startup.
+//!
+//! The result does not depend on the number of threads, because a snapshot has each key completely,
+//! and merging is commutative. Most keys are strings, or counters of one replica, and do not exist
+//! yet when they are read. These are decoded directly into their compact form, without a merge.
 
 use super::files::DataFiles;
 use super::tail;

@@ -4,6 +4,9 @@
 //! The states of one key are all merged by one thread, in the order of the log. The order between
 //! keys does not matter. All other changes that a record makes wait until the states before it are
 //! merged.
+//!
+//! A causal gap is noticed only during the merge, and is evaluated at the end. Only the replica
+//! state would depend on it earlier, and that is recorded as a whole.
 
 use super::files::DataFiles;
 use super::load::{LoadProgress, threads};

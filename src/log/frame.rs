@@ -3,6 +3,10 @@
 //! A frame is a record, a *mark* or a *gap*. A mark precedes every group commit and states which
 //! records are durable, which distinguishes damage from a torn tail. A gap replaces records that a
 //! repair had to leave out.
+//!
+//! A record's number is not stored. The checksum covers the salt and the offset, so as long as all
+//! earlier frames verify, the record at an offset can have only one number. A frame of zeros has
+//! the kind of a mark, but not its length.
 
 use headcount_base::codec::Reader;
 

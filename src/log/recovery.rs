@@ -5,6 +5,17 @@
 //! these records must be readable. Whatever follows the last readable record is a torn tail if none
 //! of it is known to be durable, and damage otherwise. A log that was closed also has a file whose
 //! name is its last record, so that an incomplete copy is noticed. See docs/design/file-format.md.
+//!
+//! Unsynced blocks may reach the disk in any order, so intact frames can follow a lost one. They
+//! are never read as records, because reading ends at the first frame that does not verify. They
+//! may be read as marks, but a mark stays true whatever happens to its neighbours. Without marks,
+//! either such frames would prevent the start after an ordinary power failure, or a flipped bit
+//! would silently drop everything after it.
+//!
+//! A torn tail is not truncated, because a start would then modify what it could not read, and
+//! might crash while doing so. The numbers of lost records are assigned again, in a new segment
+//! with another salt. That segment begins no later than the first reused number, and supersedes the
+//! older one from there on. So a start always reads what was written last under a number.
 
 use super::error::{DamageKind, ReadError};
 use super::header::{FileHeader, FileKind};

@@ -2,6 +2,13 @@
 //!
 //! Records keep their numbers, and a gap frame replaces those that are missing, so a repaired file
 //! can replace the damaged one.
+//!
+//! - After damage in a segment, reading continues at the next mark. What lies between is lost: at
+//!   most one group commit, or 64 kB and a record.
+//! - After a torn place, a repair keeps what verifies, although a start would ignore it.
+//! - In a snapshot, reading continues at the next block that verifies.
+//! - If a header is damaged, nothing in the file can be read, because the header has the salt. A
+//!   segment is then replaced by a gap, and a snapshot by the next older one, if there is one.
 
 use super::check::{next_segment, try_start};
 use super::error::{Damage, DamageKind, ReadError};

@@ -1,4 +1,8 @@
 //! Reads the frames of a log segment.
+//!
+//! If bytes are missing or too many, as after a copy that changed the ends of lines, all later
+//! marks have moved. Their checksums tell where they were written. A moved mark counts only if the
+//! records that it names fit into the file before that position.
 
 use super::error::{DamageKind, ReadError};
 use super::frame::{self, FrameHead, GAP, HEAD_BYTES, MARK, PAIR_BYTES, PAIR_FRAME_BYTES, Salted};

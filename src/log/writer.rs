@@ -7,6 +7,15 @@
 //! After a failed write or sync the writer abandons the segment, because the kernel may have
 //! dropped the unwritten pages and report success for a later sync. The next attempt creates
 //! another segment, which begins with all records that were not durable.
+//!
+//! If nothing in the failed segment was durable, the new one has the same name and replaces it. If
+//! the disk is full, the unfinished file is removed again. Records then wait in memory up to a
+//! limit, beyond which they are refused.
+//!
+//! A start begins a new segment too. What it has read may come from the kernel's page cache and not
+//! be on disk, even if a sync succeeds now, because an earlier process may have received the error.
+//! So all records that no mark calls durable are written again. Appending to the old segment could
+//! leave a hole before acknowledged records.
 
 use super::error::ReadError;
 use super::frame::{PAYLOAD_BYTES_MAX, RecordKind, Salted};

@@ -2,6 +2,9 @@
 //! compare-and-set on a register that the voters themselves store, so of two concurrent changes
 //! only one is decided. The step from the joint to the next stable configuration needs no further
 //! decision; `handover.rs` determines when it is safe.
+//!
+//! A voter that stores a later configuration in that register than it has adopted reads the
+//! register again. So a decided change continues even if its proposer has crashed.
 
 use super::NodeId;
 use super::configuration::{Configuration, QuorumError, VOTERS_MAX, VoterInfo};

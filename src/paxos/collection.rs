@@ -1,6 +1,10 @@
 //! Collection of tombstones (rule 10). A proposer has every voter first mark a tombstone and then
 //! drop it. A quorum is not enough: a voter that missed the tombstone would bring the deleted value
 //! back.
+//!
+//! So a voter that is away delays collection, and nothing is collected while the voters change. If
+//! a proposer ends before it has finished, `Engine::sweep` takes up the tombstones that it has
+//! left.
 
 use super::configuration::Configuration;
 use super::register::State;

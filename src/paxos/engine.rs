@@ -1,6 +1,17 @@
 //! The Paxos state machine of one process: its acceptor, if the node votes, and a proposer for each
 //! range. The driver passes in messages, operations, the time and the progress of the disk, and
 //! takes out messages, records and outcomes.
+//!
+//! The driver calls `new`, then `restore` for each record on disk, then `start`. After any later
+//! call it takes the messages, records and outcomes. Messages may be lost, duplicated and
+//! reordered. The engine can be used while records are being written, so accepts reach the other
+//! voters before this node's own fsync has ended.
+//!
+//! All memory is bounded: unfinished operations, states in flight, replies that wait for the disk,
+//! tokens, lineages and cached registers. `PaxosSettings` has most of the limits.
+//!
+//! A snapshot has a range's floor after its states, because states are restored as accepts, which
+//! the floor would refuse.
 
 use super::acceptor::{Acceptor, LeaseRequest, PrepareRequest};
 use super::configuration::Configuration;

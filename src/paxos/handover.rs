@@ -5,6 +5,9 @@
 //! read quorum of the old set contains a voter for each state that was chosen before. So once a
 //! read quorum has finished, the new set has everything. Once a write quorum has finished too, the
 //! old set has no quorum left that is unaware of the change, and all earlier leases have expired.
+//!
+//! It would not be enough to wait for N − min(R, W) + 1 voters. With R = W = N that is one voter,
+//! and leases that the others have granted might still be in force.
 
 use super::acceptor::Acceptor;
 use super::configuration::Configuration;

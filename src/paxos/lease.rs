@@ -1,6 +1,11 @@
 //! Leases, which let a proposer answer reads without asking the voters (rule 9). Each side measures
 //! the term on its own clock, which keeps counting while the machine is suspended, so the nodes
 //! need no common time.
+//!
+//! A lease request raises the voter's promise, and is refused if the voter has promised a higher
+//! ballot. A proposer that only serves reads sends no accepts. Without this rule, a predecessor
+//! that has restarted might not notice that it was replaced, and would take itself for the proposer
+//! while all its ballots are refused.
 
 use super::configuration::Configuration;
 use super::settings::PaxosSettings;

@@ -3,8 +3,20 @@
 //! slots, so one proposer serves many keys.
 //!
 //! The module is pure: messages, the time and random seeds come in as arguments, and instructions
-//! to the driver go out as data. docs/design/paxos.md states the numbered rules that comments cite
-//! and maps them to files.
+//! to the driver go out as data. docs/design/paxos.md states the numbered rules that comments cite.
+//!
+//! | rule | files |
+//! |---|---|
+//! | 1, identity | `ballot.rs`, `shared.rs` |
+//! | 2, durable state | `acceptor.rs`, `outbox.rs` |
+//! | 3 to 5, prepare, read and accept | `acceptor.rs` |
+//! | 6 and 7, proposing and lost ballots | `proposer/recovery.rs`, `proposer/proposal_chain.rs` |
+//! | 8, reads | `proposer/reading.rs` |
+//! | 9, leases | `lease.rs` |
+//! | 10, tombstones | `collection.rs`, `proposer/tombstones.rs` |
+//! | 11, tokens | `tokens.rs` |
+//! | 12, changes of voters | `change.rs`, `handover.rs`, `voters.rs` |
+//! | 13, backups | `backup.rs`, `router/listing.rs` |
 #![warn(unreachable_pub)]
 
 mod acceptor;

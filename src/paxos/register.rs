@@ -1,4 +1,10 @@
 //! The replicated state of one key, and the deltas between its states.
+//!
+//! Deltas matter because of tokens: a full table takes some 40 kB, which would otherwise be sent
+//! and logged with every write.
+//!
+//! The stamp of a state plays no part in expiry. Otherwise a clock that is a minute ahead for a
+//! moment would stamp the key, and end every value that is written in the next minute.
 
 use super::tokens::{TOKEN_BYTES_MAX, Tokens, UsedToken};
 use super::{Ballot, Version};

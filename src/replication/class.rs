@@ -1,5 +1,21 @@
 //! The classes of commands, which decide where a command on a key without a prefix runs
-//! (docs/design/order.md).
+//! (docs/design/primary.md).
+//!
+//! | class | a command belongs here if |
+//! |---|---|
+//! | count | it adds or renews something, and concurrent ones merge without loss |
+//! | read | it changes nothing |
+//! | update | it overwrites or removes something, and has a merge rule for any condition |
+//! | decision | its effect depends on data that another node could change |
+//!
+//! A script that may write is a decision, whatever it calls: Redisson's lock consists of a read and
+//! two counts. XREAD is a decision because its reader continues after the last id, and so needs the
+//! entries in one order.
+//!
+//! Commands on a local key are placed as counts, and those on a key of `primary-prefix` as
+//! decisions. A request that uses local keys on the primary is *mixed*. The client's node sends it
+//! when the primary has confirmed that node's writes, and the primary answers when that node has
+//! confirmed the writes of the request.
 
 use headcount_base::{NodeId, is_planted};
 

@@ -2,6 +2,21 @@
 //!
 //! With groups, clients are connected to the *near* node, and the *far* node has the keys.
 //! `topology/exceptions.txt` lists what cannot hold on a topology.
+//!
+//! Three clients send the random commands, in RESP2 and RESP3, alone and in pipelines, with
+//! transactions and several databases. After each session of commands, and after each fault, all
+//! data is compared as well. Topologies 1, 6 and 7 also compare keyspace notifications. Topology 8
+//! runs only the transcripts.
+//!
+//! Redis gets only the commands that Headcount has executed. So a command that has an effect
+//! despite `CLUSTERDOWN`, `UNAVAILABLE` or `CROSSSLOT` shows as a difference. For writes that end
+//! with `UNKNOWN`, the test looks for a choice of them with which Redis gives all other replies and
+//! has the same data. Outside a fault, `CLUSTERDOWN`, `UNAVAILABLE` and `UNKNOWN` fail the test.
+//!
+//! ```text
+//! cargo test --test server -- differential:: transcripts::   # a sample on each topology
+//! .ci/soak topologies                                        # many more, and all transcripts
+//! ```
 
 pub mod exceptions;
 pub mod faults;

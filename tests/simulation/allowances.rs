@@ -1,4 +1,4 @@
-//! Tests how the oracle's allowances are counted and bounded (`docs/design/oracle.md`).
+//! Tests how the oracle's allowances are counted and bounded (`simulator/allowances/mod.rs`).
 
 use crate::simulator::allowances::Allowance::{self, *};
 use crate::simulator::allowances::census::{self, Census};

@@ -1,5 +1,10 @@
 //! Applications on a cluster with the shipped settings. They judge by the replies alone, and know
 //! nothing of generations or merges.
+//!
+//! All applications work for three days, each day with one fault. In the nights nodes crash and are
+//! replaced, so that their counts are folded. Backups and an old disk return a day later. A node is
+//! synced before it is killed, and hands over its writes before it loses its disk, because the
+//! oracle's schedules cover lost writes.
 
 mod accounts;
 mod counted;

@@ -1,6 +1,16 @@
 //! Simulates whole nodes with linearizable keys in virtual time. The `Router`, its log and the
 //! order of writing and sending are the code that ships; networks, disks and clocks fail in every
 //! way they may. What clients saw of each key must be linearizable.
+//!
+//! The simulation also checks these properties:
+//!
+//! - While only one clock is wrong, keys live as long as clients want.
+//! - Every operation ends by its deadline. Every change of voters is answered by its deadline, or
+//!   when it is in force.
+//! - Two nodes never answer under a lease for the same range at the same time.
+//! - No two nodes have different voters under one configuration number.
+//! - Once all faults are over, every node answers within 4 seconds, and a change in progress ends
+//!   within 8 more.
 
 mod bootstrap;
 mod changes;

@@ -1,6 +1,6 @@
 //! A cluster without any directive, judged by applications that use pools and pipelines. Without a
 //! fault it has to act as one Redis, except for counts. In a partition every node has to go on
-//! counting, reading and updating, and only the majority may decide (docs/design/order.md).
+//! counting, reading and updating, and only the majority may decide (docs/design/primary.md).
 
 mod applications;
 mod connection;

@@ -1,5 +1,8 @@
 //! Blocks of a snapshot. A block holds a number of entries, which are opaque here, preceded by a
 //! head.
+//!
+//! The data has a checksum of its own, so one thread can read the file while others verify,
+//! decompress and decode the data.
 
 use super::footer::{Footer, SnapshotTotals};
 use crate::error::DamageKind;

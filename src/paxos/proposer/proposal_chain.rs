@@ -1,5 +1,15 @@
 //! The states of one key that a proposer has proposed with its current ballot, each built on the
 //! one before (rules 6 and 7 in docs/design/paxos.md).
+//!
+//! An operation remembers all of its attempts, not only the last. Suppose that attempt 1 reaches
+//! one of three voters. The next ballot reads the other two, finds attempt 1 absent, and proposes
+//! attempt 2, which reaches nobody. Another process then reads the first voter, and adopts attempt
+//! 1 after all. At the next ballot attempt 2 is absent, and the operation would run twice if
+//! attempt 1 had been forgotten.
+//!
+//! After a change of voters, an attempt from before the change counts as absent only if the key's
+//! current generation is older than the attempt (`Lineage::began_before`). New voters do not know
+//! the old floors, so the generation in which the attempt succeeded may have been collected.
 
 use super::queue::PendingOperation;
 use crate::configuration::Configuration;

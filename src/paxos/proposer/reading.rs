@@ -1,4 +1,11 @@
 //! Reads without a ballot, which depose no proposer (rule 8 of docs/design/paxos.md).
+//!
+//! In two cases a write-back can never succeed, so the read takes a ballot:
+//!
+//! - Voter A alone stores (b, 9) of one key, and voter B has collected (b, 10) of another key in
+//!   the range. B answers (b, 9) with `Stale` forever.
+//! - A proposer has prepared a higher ballot at B and C and has crashed, while only A stores (b,
+//!   9). Every read would find that state, write it back, and be refused by B and C.
 
 use super::queue::PendingOperation;
 use crate::configuration::Configuration;

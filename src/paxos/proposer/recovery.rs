@@ -1,4 +1,8 @@
 //! Recovers the state of a register at the start of a ballot (rule 6).
+//!
+//! Each reply carries the id of its request. A proposer that has dropped an idle key from its cache
+//! reads the key again at the same ballot. Without the id, a delayed reply from before the
+//! proposer's own last accept would pass for the newest state.
 
 use crate::configuration::Configuration;
 use crate::message::{RequestId, StoredState};

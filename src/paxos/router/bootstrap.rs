@@ -6,6 +6,14 @@
 //! voters, it durably promises a configuration of exactly these nodes, and never promises another
 //! one. The configuration takes effect when all of its voters have promised it. Therefore no two
 //! first configurations share a voter.
+//!
+//! Without the promise, two clusters could arise. B has met A. A and C found {A, B, C}, and accept
+//! writes. C is wiped and returns as D. B meets D and founds {A, B, D}, in which B and D are a
+//! quorum that knows nothing of those writes.
+//!
+//! The promise is stored as a configuration with the number 0, and takes effect with the number 1.
+//! The price is that a voter which is lost in between is waited for forever. All voters then have
+//! to start without their logs, which loses nothing, because nothing was written yet.
 
 use crate::NodeId;
 use crate::configuration::{Configuration, VoterSet};

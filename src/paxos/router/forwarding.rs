@@ -1,5 +1,8 @@
 //! Forwards operations that this node had kept for itself because, when they arrived, it knew no
 //! reachable proposer of their range.
+//!
+//! A ballot that is not prepared does not make its node the proposer. Voters let no ballot through
+//! while another lease is renewed, so such a node would keep its operations forever.
 
 use super::{BatchPosition, BatchedRequest, HOPS_MAX, Router};
 use crate::Engine;

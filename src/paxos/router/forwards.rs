@@ -1,5 +1,8 @@
 //! Operations that this node has forwarded to other nodes. If a node fails, it is unknown whether
 //! it has executed them, so only reads and operations with a token are forwarded again.
+//!
+//! An operation that was forwarded again never ends as NOQUORUM, but as UNKNOWN. The second node's
+//! NOQUORUM says nothing about what the first node has done.
 
 use super::peers::PeerId;
 use super::request_batches::BatchPosition;

@@ -1,5 +1,31 @@
 //! Recovers the elements that a blocking pop has removed, if the reply never reached the client
 //! (Q7). Each such pop has a *ticket*, under which the store keeps a record of its elements.
+//!
+//! Three keys in the hidden database of tokens let any later primary act on a ticket:
+//!
+//! - The hash `pop records` has the popped elements under each ticket: database, key, position or
+//!   member, the stamps of their write, their pop and its tenure, and the value with its end, or
+//!   the score. A reclaimed record begins with the bytes `ff ff 7f` and the id of the primary. A
+//!   record lasts until its elements are delivered or back, or for an hour.
+//! - The set `pop marks` has the *proofs*. Each is a tenure's first stamp, and the fingerprint of
+//!   an element that the tenure has removed or returned, or of a key that it has deleted. A proof
+//!   lasts for two hours from that stamp.
+//! - The set `pop tenures` has the first stamps of the tenures that have proofs, for as long.
+//!
+//! A proof is confirmed together with the reply that it stands for. A tenure's proofs cover the
+//! elements of lists from before its first stamp, and all members of sorted sets, whose age a new
+//! score would hide. After 100,000 proofs each one covers a key, and after as many keys one covers
+//! all, which bounds their memory.
+//!
+//! A record can arrive before the removal, so a primary that finds no proof removes the element
+//! itself. It then marks the record as reclaimed, and pushes the elements once a majority has
+//! stored the mark, even if it is out of memory. A verdict without a record stays queued, and
+//! passes to the next primary.
+//!
+//! If the reclaiming primary is killed or cut off, it may have pushed. The next primary therefore
+//! leaves the record alone until it has fetched from every node of its group. If the reclaiming
+//! primary is removed instead, the elements stay popped, because its push could still arrive
+//! through others.
 
 use super::Leadership;
 use crate::caller::Now;

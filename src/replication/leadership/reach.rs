@@ -1,5 +1,15 @@
 //! Decides when this node stops waiting for a primary (D6). The node is then *unserved*: it runs
 //! updates itself, and answers reads from the data that it has.
+//!
+//! Two kinds of request need more care. A read after WATCH is a decision while the node has no read
+//! lease, because EXEC could commit what was computed from old data. An update that the node has
+//! run as the primary is answered without a confirmation, but after a decision the connection is
+//! closed instead.
+//!
+//! A node that has lost only its link to the primary asks for a tunnel, through which all rules
+//! hold. Forwarding to a peer that still reaches the primary would not do: the waits of D2 and D5
+//! would concern that peer's copy, so a count and an update of one connection could miss each
+//! other.
 
 use super::Leadership;
 use crate::caller::Now;

@@ -2,6 +2,17 @@
 //!
 //! Two groups must never serve a slot at the same time. A *release* tells a node of the new group
 //! that the old group has stopped for good, and that the sender has all writes that were answered.
+//!
+//! A slot map goes ahead of a vote. So each later primary of the old group knows the map, and
+//! releases the slots again. A majority of each group is thus enough to go on. If no release
+//! arrives for a third of `cluster-node-timeout`, the new group serves all but decisions, which it
+//! refuses after six times the timeout.
+//!
+//! Fetching after a release takes an anti-entropy round, which is slow for a large database. The
+//! primary's batches are enough if they have all that it has answered since the slots were copied.
+//! So a release names the view of that copy, unless the primary has since begun a tenure, merged
+//! another node's write to these keys, or seen a change of the slots that groups keep. A receiver
+//! that has copied under the same view, and has seen no such change either, needs no round.
 
 use super::Leadership;
 use super::probes::stamp_above;

@@ -2,8 +2,24 @@
 //!
 //! Under `primary-quorum`, the primary holds each reply back until a majority of the voters has
 //! confirmed two things: that they still follow this primary, and that they have all writes which
-//! the reply shows. docs/design/quorum.md has the rules Q1 to Q9. The reply also waits for each
-//! follower that reads its own data, by the rules D1 to D3 of docs/design/order.md.
+//! the reply shows (Q1 to Q9). The reply also waits for each follower that reads its own data (D1
+//! to D3). docs/design/primary.md has the rules.
+//!
+//! # Ceilings (Q4)
+//!
+//! A ceiling is two heartbeats and a round trip ahead of the clock. It is not stored: a voter that
+//! restarts assumes the highest ceiling that a clock within `cluster-clock-warning` can have named.
+//! A primary that hands over ends with a probe whose ceiling is its last stamp, and keeps its
+//! followers until they have confirmed that probe.
+//!
+//! A deletion normally spares a SET that it has not seen. So a serving primary rewrites a string
+//! before deleting it, unless the key is local. A former primary's delayed SET is then older, and
+//! cannot restore the key.
+//!
+//! # Late writes (Q9)
+//!
+//! Only a serving primary can overrule late writes. By Q2, whatever is new to it was not
+//! acknowledged. By Q4, it has stopped serving before it merges a write of its own successor.
 
 mod barrier;
 mod follower;

@@ -8,6 +8,20 @@
 //! that it does not confirm holds replies up for no longer than one lease. The follower's clock is
 //! only known from its confirmation, which was sent before it arrived. So the lease ends first on
 //! the follower, whatever the two clocks show.
+//!
+//! The primary grants a lease in its next probe, if the confirmation has come within a heartbeat
+//! and the primary has the follower's last batch. The follower may use the lease once it has
+//! confirmed that probe. Both clocks have to run at about the same speed.
+//!
+//! - If a follower freezes or is cut off, replies wait once, until its lease has ended. If it is
+//!   killed, they stop waiting as soon as it counts as lost, because it can answer no read.
+//! - A follower that starts or lags has no lease, and so holds nobody up.
+//! - A follower that stays silent for three seconds before it has its client's write gets no reply.
+//!   Otherwise it could wake up and count on top of the old value.
+//! - The replies of a new tenure wait for each online node of the group, for up to one lease,
+//!   because that node may have a lease of the earlier primary.
+//! - A primary that has lost its majority grants no lease once its last confirmed probe is a lease
+//!   old. Its own reads count under a lease from that probe.
 
 use headcount_base::{MonoMs, NodeId, is_planted};
 use std::collections::BTreeMap;

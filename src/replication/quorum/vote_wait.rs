@@ -1,6 +1,20 @@
 //! Decides whose votes a tenure waits for without `primary-quorum`: those of the nodes of the group
 //! that are connected, or may be about to connect. The stored voters of `primary-quorum` play no
-//! part in this. docs/design/primary.md explains each wait.
+//! part in this.
+//!
+//! - A node that is connected or busy is waited for until it has voted, and this node has all that
+//!   the vote names. If batches do not bring that, an anti-entropy round does.
+//! - A node that is not connected is waited for only while no majority has voted, or while this
+//!   node has not heard it since its own start. The wait ends when that node has announced its
+//!   shutdown, or has been silent for as long as closes a connection. If several nodes were lost at
+//!   once, the silence has to last for `cluster-node-timeout`.
+//!
+//! A tenure waits for as long as the data that it needs is arriving. After that it waits no longer
+//! than `cluster-node-timeout` or twice that silence, whichever is more, except for a busy peer.
+//!
+//! Such a tenure serves under a lease, which each tick extends to the timeout less one heartbeat.
+//! If the lease ends, the node was stalled for so long that another may have taken over. The node
+//! then begins a new tenure, whose votes bring the other node's writes.
 
 use crate::service::BUSY_TIMEOUTS;
 use crate::settings::ReplicationSettings;

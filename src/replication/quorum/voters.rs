@@ -10,6 +10,13 @@
 //!
 //! The votes already ensure that only one primary writes at a time. Ballots are needed to order the
 //! records that failed primaries have left.
+//!
+//! A node that starts alone writes its voters without a ballot, so the record of any group that it
+//! meets is the later one.
+//!
+//! This shares no code with the changes of the electors of removals, or of the voters of Paxos. A
+//! primary decides under the lock of its votes, electors have no lock, and Paxos decides by
+//! consensus.
 
 use crate::wire::VoterRecord;
 use headcount_base::NodeId;

@@ -4,6 +4,11 @@
 //! It reads the feed backwards, notes the highest id of each member, and revokes the events that
 //! this group has lost and its keys contradict. Then it scans the hashes `hc:seen`, and delivers
 //! the last events that the feed lacks. Each step follows a poll, and takes a few milliseconds.
+//!
+//! A1 waits for E1 while the key and `hc:seen` differ. Each group reads the whole feed, and until
+//! the audit ends its recorder keeps a hash and an id for each of its members in the feed.
+//! Announcing all members again instead would repeat every event, and miss the members of whom only
+//! the feed knows.
 
 use super::facts::RecorderFacts;
 use super::relay::Relay;

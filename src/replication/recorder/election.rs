@@ -1,5 +1,9 @@
 //! Chooses the recorder of a group: of the fit nodes that this one reaches, the first in the
 //! roster. Nodes may choose differently, so each poll asks for a majority (E3).
+//!
+//! A node is *fit* if it is connected to a majority of its group whose clocks agree with its own. A
+//! node whose clock was ahead comes last until that time is reached, because it may have removed
+//! members too early.
 
 use super::facts::{GroupPeer, RecorderEffect, RecorderFacts};
 use crate::wire::{Fitness, RecorderMessage};

@@ -1,5 +1,10 @@
 //! The horizon is the last time at which a feed or its keys may have lost events: a node has
 //! started without data, or a backup was restored (rule A3 of docs/design/recording.md).
+//!
+//! A start without data is known from the member's incarnation, which is stored. A restore is known
+//! only in memory, and its node tells all members every five seconds. So if all nodes restart
+//! during the audit after a restore into a group that had lost nothing, the restore has to be
+//! repeated.
 
 use super::facts::{RecorderEffect, RecorderFacts};
 use crate::wire::RecorderMessage;

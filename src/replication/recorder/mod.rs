@@ -7,6 +7,13 @@
 //!
 //! This is a state machine without I/O or clocks. The replication engine runs it on a node that may
 //! have peers, and a timer of the server on any other.
+//!
+//! All lists are bounded. If one overflows, the recorder compares the whole key, or all keys. A
+//! long command can block the recorder between writing events and sending them. But a busy node
+//! stays connected by its keepalives, so by E4 no other node writes those events again.
+//!
+//! Paxos for each event would need voters and a log, and workers would still see repeats. A
+//! majority of the whole cluster would not help, because other groups have none of the heartbeats.
 
 mod audit;
 mod auditor;

@@ -1,5 +1,18 @@
 //! Chooses the node that this one follows. The choice decides only who tries to be the primary:
 //! votes make that safe.
+//!
+//! A node chooses among itself, the members that are not lost, and the choices of its connected
+//! peers, unless these have lost them too. So a primary stays while a common peer follows it. The
+//! primary of a majority ranks first, then any other primary. Only the primary itself gives way to
+//! a better node, and never for seniority.
+//!
+//! Seniority is a number above that of all known peers, of which the wall clock is only a lower
+//! bound. A node takes a new one if it meets a peer with a higher number that has served for
+//! longer, by their monotonic clocks.
+//!
+//! A node *loses its rank* if it was stalled for a whole lease without keepalives, or loses most of
+//! its group. It then announces that it has only just begun to serve clients. Connections return
+//! one by one, so with its old rank some nodes would follow it, and the others its successor.
 
 use super::{RosterEntry, best};
 use crate::wire::{Choice, Claim, Condition, Contact, Merit, Service};

@@ -2,6 +2,13 @@
 //!
 //! A long command, or the replication of a huge value, stalls the engine and so its heartbeats.
 //! Another thread then sends *keepalives* in their place, which a frozen process cannot do.
+//!
+//! Keepalives keep the node's other connections open, and make tenures wait for it. They do not
+//! extend its own lease, because they may not have arrived.
+//!
+//! A busy node reads nothing, so `TCP_USER_TIMEOUT` has to outlast the longest stall. The price is
+//! that it takes so long to notice if the network silently drops one connection, while the others
+//! to that node work.
 
 use headcount_base::MonoMs;
 use parking_lot::Mutex;

@@ -4,6 +4,17 @@
 //! drains its writes, and answers with the upper bound of its state, which is a
 //! [`Barrier`](crate::quorum::Barrier). A call may run once a barrier of every peer is passed whose
 //! question was sent after the call had arrived. docs/design/synced.md has the rules.
+//!
+//! A question has no timeout, only the calls have. It is repeated when one of the two connections
+//! with its peer is replaced.
+//!
+//! A batch with a causal gap does not raise `holds`, so it takes a round. A bound that was passed
+//! is remembered, because one that names a gap in an ended batch log would take a round for each
+//! call.
+//!
+//! Another group may have left keys out of its batches before it knew of a move. The move's own
+//! round with each member brings those keys. Once all members have begun the step, that round
+//! counts for calls too (S4).
 
 mod asking;
 mod calls;

@@ -7,7 +7,11 @@
 //! are at least 0x80, and its fifth is at least 0x10.
 //!
 //! A reader ignores what follows the fields that it knows, so new fields belong at the end.
-//! docs/design/messages.md says when each packet is sent.
+//! docs/design/messages.md lists the packets.
+//!
+//! `Ties`, `SlotMap`, `Recorder` and `Quorum` concern keys, so they wait while a script runs. The
+//! others are handled at once. The prefix `fbfbfbfbfb` is reserved: 0.5.0 sends it in place of
+//! votes if there is no quorum.
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,8 @@
 //! The version of the protocol between peers, which each node announces in its notice.
+//!
+//! Releases before 0.5.0 have the same handshake, but send a shorter notice or none. So a node
+//! refuses a peer whose view arrives without a notice of version 15 or later. That peer stays a
+//! member, and is admitted once it has restarted with a later release.
 
 /// Decides what a node may send. A node holds back what an older peer would misread, until that
 /// peer is upgraded. docs/design/messages.md lists the versions.

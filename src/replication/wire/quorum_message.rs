@@ -1,4 +1,4 @@
-//! What a primary and its followers send each other. docs/design/quorum.md explains the protocol.
+//! What a primary and its followers send each other. docs/design/primary.md explains the protocol.
 
 use super::message::TrailingField;
 use super::packet_body::PlainBody;

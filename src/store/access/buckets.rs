@@ -7,6 +7,15 @@
 //! | `l29969220+1380` | the sum of a local day: its first minute, and its number of minutes |
 //! | one of the last four, a colon and a replica | the peak that this replica has noted |
 //! | `gauge` | the minute in which a counter was first decremented |
+//!
+//! Releases up to 0.5.0 have added each increment to three fields: its minute, hour and day in UTC.
+//! Readers add both kinds of sums.
+//!
+//! A lone minute that two recorders have moved is negative, and one that gets the increments of a
+//! node that was away is positive. Both are moved again (H5), so no sum depends on its writer. If
+//! each node added its own minutes to the hour, those of a lost node would never be added. If hours
+//! were written as totals, a recorder that is cut off would remove late increments which the
+//! winning total lacks. A field for each node and minute would multiply the fields.
 
 pub(super) use crate::table::GAUGE;
 use crate::table::MINUTE_MS;

@@ -1,4 +1,18 @@
 //! Writes increments and peaks into the history of a key (docs/design/recording.md).
+//!
+//! INCR holds its shard shared, so it only adds to a pending sum. The history is in the same shard,
+//! and a drain writes the sums first. So the cost is one hash increment for each key of a batch,
+//! however often the key was incremented. ONCE writes its minute at once and notes its position, so
+//! that a duplicate is cancelled there as it is in the counter.
+//!
+//! A counter of integers that was never set or reset is sent with its node's count alone, and so is
+//! its minute (H1). A batch that changes its deadline has all counts, because the counter may
+//! expire on a peer first. The minute is the history's *busy* field, which the running digest
+//! leaves out and batches prefetch.
+//!
+//! A crash during a catch-up can separate a counter from its history. Sending both in one
+//! anti-entropy answer would not prevent that, because the first batch after a gap has the whole
+//! count, but only the present minute.
 
 use super::buckets::{Bucket, GAUGE, lone_minute_field};
 use super::hash::HashEdit;

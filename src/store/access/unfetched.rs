@@ -3,6 +3,11 @@
 //! A new primary has fetched all that was confirmed. So each decision that another node has made
 //! after its last fetched one, and before the new tenure, is unconfirmed. A hidden set has these
 //! *gaps*. Each member is a node id and two stamps, big-endian in 4, 8 and 8 bytes.
+//!
+//! The gaps last as long as tokens do, and backups have them. No gap begins before the first start
+//! of the group's oldest member, because a new cluster may have the node ids of a backup that is
+//! restored later. A decision with a large reply also has a record in a page, under the name of its
+//! token's hash and without the reply.
 
 use super::Missing;
 use crate::key::{KeyRef, TOKENS, UNFETCHED};

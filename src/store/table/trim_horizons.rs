@@ -1,6 +1,8 @@
 //! The times up to which recorders have removed minutes, hours and days from any history (rule H7
 //! of docs/design/recording.md). They are the members of a replicated set, which outlasts the
 //! histories and the retention under which they were trimmed.
+//!
+//! The set is in the database of tokens, so all groups and backups have it.
 
 use crate::forms::Entry;
 use std::sync::atomic::AtomicU64;

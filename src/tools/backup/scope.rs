@@ -1,5 +1,5 @@
-//! Says whose keys a backup has. It is stored in the eight bytes of the header that all readers of
-//! format 1 ignore, so that a rollback can still restore the file.
+//! Says whose keys a backup has. It is stored in the eight bytes of the header that have the
+//! incarnation in a snapshot, and that all readers of format 1 otherwise ignore.
 
 use headcount_log::FileHeader;
 

@@ -1,6 +1,44 @@
 //! Pages: strings in the database of tokens, each with the tokens that one replica has stored at
-//! about the same time. Only that replica appends to a page, and it expires with its last token.
-//! docs/design/once.md has the layout.
+//! about the same time. Only that replica appends to a page. Its deadline is a 64th of the
+//! retention after that of its first token, and at least a second.
+//!
+//! A key for each token would take 340 bytes and the token's text. All pages are in one shard, so
+//! commands with ONCE run one after the other on a node. Pages that were divided by the token's
+//! hash would allow more locks, but a batch would send many pages for one token each.
+//!
+//! # Format
+//!
+//! A page is named `hc:\0tokens\0`, then the node id, the epoch and the stamp at which it was
+//! begun, big-endian in 4, 4 and 8 bytes. Numbers are varints unless a size is given, and `bytes`
+//! have their length before them.
+//!
+//! The header is the version 1, and the key of the first token (`bytes`). Each token then has the
+//! first 12 bytes of its XXH3-128, little-endian, and the rest of its record (`bytes`):
+//!
+//! 1. flags: 1 RESP3, 2 user, 4 integer reply, 8 count, 16 count with a short period, 32 decision
+//! 2. how far the decision's stamp is after the page's (signed), if flagged
+//! 3. 6 bytes of the request's hash
+//! 4. the time of the run after the page's stamp (signed)
+//! 5. how long before the page the token expires
+//! 6. 8 bytes of the user's hash, if flagged
+//! 7. the reply: a signed number, or `bytes`
+//! 8. the count, if flagged
+//!
+//! A count has these fields:
+//!
+//! 1. the database
+//! 2. the lengths of the start and the end that the key shares with the header's, and what is
+//!    between them (`bytes`)
+//! 3. the amount (`count.rs`)
+//! 4. when its cell was opened: milliseconds before the page's stamp (signed), and the stamp's
+//!    count
+//! 5. its position: the sum of the cell's increments, or for scores and fractions their number
+//! 6. its place in the history, if any
+//!
+//! A reply of more than 256 bytes is stored as a string under the token's name instead. Users who
+//! may not write all keys then get a field in the token's hash, and a count gets a note there.
+//! Earlier releases have stored small replies in this form too, so a node always looks for both
+//! forms.
 
 use super::count::{Count, Increment};
 use super::run::user_id;

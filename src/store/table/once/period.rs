@@ -4,6 +4,13 @@
 //! increments of the period. So nodes remember these until the period is over. A *short* period
 //! ends soon after its tokens. But a counter with repeated commands at all times would gain a cell
 //! for each, so its writer falls back to periods of a day.
+//!
+//! Only a token in a page gets a short period. A writer also falls back to days once it has seen
+//! 8,192 short cancelling replicas, because each keeps a `ReplicaIndex`.
+//!
+//! A node that lacks writes forgets later, by the age of its data and at most by a day, because a
+//! round brings the tokens long before the counts. A run stays as long as an earlier one that is
+//! cancelled for it. Otherwise a restarted node would leave the earlier one out of its sums.
 
 use headcount_base::Stamp;
 use headcount_crdt::RepeatedCell;

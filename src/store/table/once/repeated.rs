@@ -1,6 +1,17 @@
 //! Decides which runs of repeated commands are cancelled in one counter, by the rules O1 and O2 of
 //! docs/design/once.md. A review looks only at the runs that the counter has gained or reset since
 //! the last one, so its cost does not grow with their number.
+//!
+//! The cancelling cell has a replica id that is derived from the writer's. It has all cancelled
+//! runs that the writer's cell has, and has reset those that are reset there. Without these resets,
+//! a DEL that has seen both runs would leave a negative value. A cell for each run would add
+//! thousands of cells to a busy counter in one partition.
+//!
+//! - In a field or score the cancelling cell adds no dot, because that would survive a concurrent
+//!   removal.
+//! - A cell whose live increments are all cancelled by O1 is reset, as the deletion would have
+//!   done. Otherwise the key would return as 0.
+//! - A history always keeps the later run, since nothing flushes it.
 
 use super::increments::{Increments, Place, RepeatedIncrement, Verdict};
 use super::period::remembered_until_ms;

@@ -1,5 +1,11 @@
 //! Runs of counting commands, and the members of the replicated set in which repeated ones are
 //! remembered until their [periods](super::period) are over.
+//!
+//! In stored data of 795faf89, the earlier run is always cancelled, by a member that holds
+//! unconditionally. O1 ignores a run with such a member.
+//!
+//! Nodes forget runs at different times. So each node reports the writers of the runs that it
+//! remembers, and no node takes these writers for retired and folds their cells.
 
 use super::count::Count;
 use super::period::{self, remembered_until_ms};

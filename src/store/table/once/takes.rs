@@ -1,6 +1,11 @@
 //! The counters that GETDEL, GETSET and HGETDEL have handed out here recently (rule O5 of
 //! docs/design/once.md). After a gap a count can arrive before its token, so the node may learn
 //! only later that it has handed out a repeated command twice.
+//!
+//! The node then subtracts the repeated run, less all cancellations that the counter had. Merging
+//! the missing cancellations into a copy of what was handed out could not undo a cancellation that
+//! was handed out apart from its run. Holding batches until the tokens have come would stop all
+//! counts of their node, and other nodes forward its cells anyway.
 
 use super::count::Part;
 use super::increments::Place;
