@@ -6,18 +6,19 @@ import Redis from "ioredis";
 
 const connection = { host: "127.0.0.1", port: Number(process.argv[2]), db: 12, maxRetriesPerRequest: null };
 // With groups, the scripts of a queue need its keys in one slot.
-const prefix = process.argv[3] === "groups" ? "{bull}" : "bull";
+const settings = JSON.parse(process.env.SETTINGS);
+const prefix = settings.prefix ?? "bull";
 const redis = new Redis(connection);
 await redis.flushdb();
 
-const queue = new Queue("orders", { connection, prefix });
+const queue = new Queue("orders", { connection, ...settings });
 // Each job that somebody waits for has its listener.
 queue.setMaxListeners(100);
-const events = new QueueEvents("orders", { connection, prefix });
+const events = new QueueEvents("orders", { connection, ...settings });
 await events.waitUntilReady();
 
 // All workers look as often for jobs whose worker is gone.
-const worker = { connection, prefix, stalledInterval: 300 };
+const worker = { connection, ...settings, stalledInterval: 300 };
 const ran = [];
 async function work(job) {
   ran.push({ name: job.name, at: Date.now() });
@@ -77,7 +78,7 @@ expect((await queue.getJobSchedulers()).map(({ key, every }) => [key, Number(eve
 expect(await queue.removeJobScheduler("tick"), true);
 
 // A job that needs the results of others.
-const flow = new FlowProducer({ connection, prefix });
+const flow = new FlowProducer({ connection, ...settings });
 const children = [1, 2, 3].map((number) => ({ name: "add", queueName: "orders", data: { left: number, right: 10 } }));
 const { job: sum } = await flow.add({ name: "sum", queueName: "orders", children });
 expect(await finished(sum), 36);

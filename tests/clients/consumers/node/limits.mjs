@@ -1,4 +1,4 @@
-// rate-limiter-flexible with LIMIT, as docs/recipe./headcount_limiter.mjs has it.
+// rate-limiter-flexible with LIMIT, as docs/recipes/headcount_limiter.mjs has it.
 import { deepStrictEqual as expect, rejects } from "node:assert";
 import Redis from "ioredis";
 import { HeadcountLimiter } from "./headcount_limiter.mjs";

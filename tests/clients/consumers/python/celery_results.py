@@ -1,6 +1,8 @@
 """Celery with the server as its broker and as the store of its results: chains, groups, a chord, retries, and
 messages to all workers."""
 
+import json
+import os
 import sys
 import time
 
@@ -11,10 +13,9 @@ from celery.exceptions import TaskRevokedError
 PORT = sys.argv[1]
 app = Celery("shop", broker=f"redis://127.0.0.1:{PORT}/10", backend=f"redis://127.0.0.1:{PORT}/11")
 app.conf.update(result_expires=600, task_default_queue="shop", worker_hijack_root_logger=False)
-if "groups" in sys.argv:
-    # Transactions and BRPOP need their keys in one slot.
-    prefix = {"global_keyprefix": "{celery}"}
-    app.conf.update(broker_transport_options=prefix, result_backend_transport_options=prefix)
+# With groups, transactions and BRPOP need their keys in one slot.
+OPTIONS = json.loads(os.environ["SETTINGS"])
+app.conf.update(broker_transport_options=OPTIONS, result_backend_transport_options=OPTIONS)
 
 
 @app.task

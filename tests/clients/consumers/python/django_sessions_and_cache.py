@@ -1,5 +1,7 @@
 """Django's sessions and cache over django-redis."""
 
+import json
+import os
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -9,7 +11,7 @@ from django.conf import settings
 
 PORT = int(sys.argv[1])
 # With groups, the transaction of `set_many` needs its keys in one slot.
-PREFIX = "{django}" if "groups" in sys.argv else ""
+CACHE_SETTINGS = json.loads(os.environ["SETTINGS"])
 settings.configure(
     SECRET_KEY="s",
     SESSION_ENGINE="django.contrib.sessions.backends.cache",
@@ -19,7 +21,7 @@ settings.configure(
         "default": {
             "BACKEND": "django_redis.cache.RedisCache",
             "LOCATION": f"redis://127.0.0.1:{PORT}/7",
-            "KEY_PREFIX": PREFIX,
+            **CACHE_SETTINGS,
             "OPTIONS": {"CLIENT_CLASS": "django_redis.client.DefaultClient"},
         }
     },

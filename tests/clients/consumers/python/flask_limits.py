@@ -1,5 +1,7 @@
 """Flask-Limiter, and every strategy of the limits library below it."""
 
+import json
+import os
 import sys
 import threading
 
@@ -11,7 +13,7 @@ from limits.strategies import STRATEGIES
 
 URI = f"redis://127.0.0.1:{sys.argv[1]}/8"
 # With groups, the script of `reset` needs all keys in one slot.
-OPTIONS = {"key_prefix": "{LIMITS}"} if "groups" in sys.argv else {}
+OPTIONS = json.loads(os.environ["SETTINGS"])
 
 
 def expect(actual, expected):

@@ -1,6 +1,8 @@
 """Flask-Limiter and limits with LIMIT, as docs/recipes/limits_storage.py has it."""
 
 import atexit
+import json
+import os
 import pathlib
 import sys
 import threading
@@ -16,7 +18,7 @@ from limits_storage import HeadcountStorage  # noqa: E402
 
 URI = f"redis://127.0.0.1:{sys.argv[1]}/8"
 # With groups, the script of `reset` needs all keys in one slot.
-OPTIONS = {"key_prefix": "{LIMITS}"} if "groups" in sys.argv else {}
+OPTIONS = json.loads(os.environ["SETTINGS"])
 
 
 def expect(actual, expected):

@@ -2,6 +2,9 @@
 
 # Sidekiq runs each job once, also one that is scheduled or fails at first. The variable PORT names the server.
 
+# This fails unless the installed version is the one in docs/reference/libraries.md.
+gem 'sidekiq', '6.4.1'
+
 JOBS = 300
 RUNS = Thread::Queue.new
 
