@@ -1,4 +1,4 @@
-"""A bit a user and day: SETBIT and BITCOUNT, for users that are numbered."""
+"""One bit for each user and day: SETBIT and BITCOUNT. Users need numeric ids."""
 
 import datetime
 

@@ -1,4 +1,4 @@
-"""One number: INCR where a connection opens, DECR where it closes."""
+"""One counter: INCR when a connection opens, and DECR when it closes."""
 
 
 def arrive(r, user):

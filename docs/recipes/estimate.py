@@ -1,4 +1,4 @@
-"""An estimate in 12 kilobytes a minute, however many there are: PFADD and PFCOUNT. Nobody can leave."""
+"""An estimate that takes 12 KiB for each minute: PFADD and PFCOUNT. Users cannot sign out."""
 
 import time
 

@@ -1,8 +1,8 @@
-"""A hash with what is known of each user, in fields that end by themselves: HSET, HEXPIRE and HLEN."""
+"""A hash with an expiring field for each user: HSET, HEXPIRE and HLEN."""
 
 
 def arrive(r, user):
-    pipe = r.pipeline()  # a transaction: nobody sees the field without its end
+    pipe = r.pipeline()  # This is a transaction, so the field never exists without its TTL.
     pipe.hset("online", user, "reading /pricing")
     pipe.execute_command("HEXPIRE", "online", 30, "FIELDS", 1, user)
     pipe.execute()

@@ -1,4 +1,4 @@
-"""A sorted set of when each was last seen, swept before it is counted."""
+"""A sorted set with the time when each user was last seen. Old entries are removed before each count."""
 
 import time
 

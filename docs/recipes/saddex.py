@@ -1,4 +1,4 @@
-"""Members that end by themselves: SADDEX and SCARD. Choose this one."""
+"""A set whose members expire: SADDEX and SCARD. This is the recommended way."""
 
 
 def arrive(r, user):  # on login, and every ten seconds as long as the page is open

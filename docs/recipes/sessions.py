@@ -1,4 +1,4 @@
-"""A key a user, that ends by itself, and an index of them: SETEX, and SCAN to count."""
+"""One expiring key for each user: SETEX, and SCAN to count the keys."""
 
 
 def arrive(r, user):
@@ -10,7 +10,6 @@ def leave(r, user):
 
 
 def online(r):  # goes through all keys: for few users, or in a database of their own by DBSIZE
-    # With several groups, `r` has to be a RedisCluster here: SCAN shows the keys of one group only.
     return sum(1 for _ in r.scan_iter("session:*", count=1000))
 
 

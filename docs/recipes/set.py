@@ -1,4 +1,4 @@
-"""A set without deadlines: SADD and SREM. Who vanishes without a word stays in."""
+"""A set without TTLs: SADD and SREM. A user who disappears without signing out stays in the set."""
 
 
 def arrive(r, user):
