@@ -2,22 +2,22 @@
 //! long single commands keep other clients waiting. All servers write a log, except where memory is
 //! measured, for which they have their default settings.
 //!
-//! `cargo bench --bench against_redis` takes 40 minutes and stores the results in
-//! docs/benchmarks/one-node.md. The variable `REDIS_SERVER` names the programs to compare with,
-//! separated like the directories in PATH; without it, that is the redis-server in PATH. With
-//! `-- --quick` the benchmark only checks that it works. `-- "INCR key:# 100k"` measures only the
-//! rows that begin with this text, `-- online` only the count of online users, and
-//! `-- transactions` only the cost of MULTI. `-- speed`, `-- limits`, `-- memory` and `-- stalls`
-//! measure one part and store its results. docs/benchmarks/running.md has the other options.
+//! `cargo bench --bench against_redis` takes 40 minutes and prints the results. The variable
+//! `REDIS_SERVER` names the programs to compare with, separated like the directories in PATH;
+//! without it, that is the redis-server in PATH. With `-- --quick` the benchmark only checks that
+//! it works. `-- "INCR key:# 100k"` measures only the rows that begin with this text, `-- online`
+//! only the count of online users, and `-- transactions` only the cost of MULTI. `-- speed`,
+//! `-- limits`, `-- memory` and `-- stalls` measure one part. docs/benchmarks/running.md has the
+//! other options.
 //!
 //! All servers run all the time and take turns with the same load. This process generates the load,
-//! and its own CPU time is not counted.
+//! and its own CPU time is not counted. The floor of `speed` is a server within this process, so a
+//! build that optimises this process less than the servers overstates the floor.
 
 mod floor;
 mod limits;
 mod memory;
 mod online;
-mod plot;
 mod sides;
 mod speed;
 mod stalls;
@@ -29,7 +29,7 @@ use speed::Effort;
 use std::error::Error;
 use std::io;
 use std::time::Duration;
-use tools::{document, load, machine, profile, short};
+use tools::{load, machine, profile, short};
 
 /// Size of a run.
 struct Extent {
@@ -37,24 +37,20 @@ struct Extent {
     memory_elements: usize,
     /// Time between the last write and the measurement of memory.
     memory_rest: Duration,
-    /// Whether the results are stored in the document.
-    is_stored: bool,
 }
 
 const FULL: Extent = Extent {
     effort: Effort { rounds: 7, round_ms: 400 },
     memory_elements: 1_000_000,
     memory_rest: Duration::from_secs(15),
-    is_stored: true,
 };
 const QUICK: Extent = Extent {
     effort: Effort { rounds: 2, round_ms: 20 },
     memory_elements: 20_000,
     memory_rest: Duration::from_millis(200),
-    is_stored: false,
 };
 
-/// Parts of the document, each with the function that measures it.
+/// A part's name, and the function that measures it.
 type Part = (&'static str, fn(&Sides, &Extent) -> Result<String, Box<dyn Error>>);
 const PARTS: [Part; 4] = [
     ("speed", measure_speed),
@@ -65,8 +61,7 @@ const PARTS: [Part; 4] = [
 
 fn main() -> Result<(), Box<dyn Error>> {
     let words: Vec<String> = std::env::args().skip(1).collect();
-    let mut extent = if words.iter().any(|word| word == "--quick") { QUICK } else { FULL };
-    extent.is_stored &= document::takes_results();
+    let extent = if words.iter().any(|word| word == "--quick") { QUICK } else { FULL };
     let filter = words.into_iter().find(|word| !word.starts_with('-'));
     let sides = match Sides::start() {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
@@ -84,17 +79,13 @@ fn main() -> Result<(), Box<dyn Error>> {
         Some("online") => println!("{}", online::compare(&sides, &extent.effort)?),
         Some("transactions") => println!("{}", transactions::compare(&sides, &extent.effort)?),
         Some(row) if !is_part(row) => {
-            println!("{}", speed::compare(&sides, &extent.effort, Some(row))?.0);
+            println!("{}", speed::compare(&sides, &extent.effort, Some(row))?);
         }
         part => {
-            for (name, measure) in
+            for (_, measure) in
                 PARTS.iter().filter(|(name, _)| part.is_none_or(|part| part == *name))
             {
-                let text = measure(&sides, &extent)?;
-                println!("\n{text}");
-                if extent.is_stored {
-                    document::put_part(&document::ONE_NODE, name, &text)?;
-                }
+                println!("\n{}", measure(&sides, &extent)?);
             }
         }
     }
@@ -112,19 +103,15 @@ fn introduction(title: &str, part: &str, sides: &Sides) -> io::Result<String> {
 }
 
 fn measure_speed(sides: &Sides, extent: &Extent) -> Result<String, Box<dyn Error>> {
-    let (speed, plotted) = speed::compare(sides, &extent.effort, None)?;
+    let speed = speed::compare(sides, &extent.effort, None)?;
     let online = online::compare(sides, &extent.effort)?;
     let transactions = transactions::compare(sides, &extent.effort)?;
-    if extent.is_stored {
-        let title = "CPU time of INCR key:#, 100,000 keys";
-        document::put_file("one-node.svg", &plot::draw(title, &sides.names()?, &plotted))?;
-    }
     Ok(format!(
         "{}User and system time of the server process per command, all threads, over {} connections; the servers took \
          turns {} times. Times are medians; the ratio is that to the better peer in each turn: the median (least–most). \
          `#` is one of so many numbers at random, all there before. The floor is the ratio of a program that only reads, \
          counts the requests and answers `:1` to each.\n\n\
-         ![Bars: CPU time of INCR by the length of the pipeline](one-node.svg)\n\n{speed}\n\
+         {speed}\n\
          ### Online users\n\n\
          For each heartbeat of one of 100k users, with the number of users online after it, 16 at a time: SADDEX and \
          SCARD in Headcount; ZADD, ZREMRANGEBYSCORE and ZCARD in the others.\n\n{online}\n\

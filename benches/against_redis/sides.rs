@@ -58,7 +58,7 @@ pub struct Costs(pub Vec<Vec<f64>>);
 
 impl Costs {
     /// Returns the median of each server.
-    pub fn medians(&self) -> Vec<f64> {
+    fn medians(&self) -> Vec<f64> {
         self.0.iter().map(|costs| median(costs)).collect()
     }
 

@@ -1,7 +1,6 @@
 //! Measures the server's CPU time per request.
 
 use super::floor::Floor;
-use super::plot::Group;
 use super::sides::{Costs, Sides};
 use super::tools::load::{Load, Numbers, Request};
 use super::tools::server::Server;
@@ -119,9 +118,6 @@ const CASES: &[Case] = &[
     Case::new("EVAL rate limiter", LIMIT_BY_TEXT, &[LIMIT_BY_TEXT]),
 ];
 
-/// The number of keys of the INCRs in the plot.
-const PLOTTED: usize = 100_000;
-
 /// Duration of the measurements.
 pub struct Effort {
     pub rounds: usize,
@@ -130,17 +126,13 @@ pub struct Effort {
 }
 
 /// Runs those of the cases whose rows begin with `filter`, or all without one. Returns the table of
-/// results, and what the plot shows.
+/// results.
 ///
 /// # Errors
 /// Fails if a server ends or returns an error.
-pub fn compare(
-    sides: &Sides,
-    effort: &Effort,
-    filter: Option<&str>,
-) -> io::Result<(String, Vec<Group>)> {
+pub fn compare(sides: &Sides, effort: &Effort, filter: Option<&str>) -> io::Result<String> {
     let floor = Floor::start()?;
-    let (mut rows, mut plotted) = (Vec::new(), Vec::new());
+    let mut rows = Vec::new();
     let wanted = |case: &&Case| case.title().join(" ").starts_with(filter.unwrap_or_default());
     for case in CASES.iter().filter(wanted) {
         let (costs, floor) = run(case, sides, &floor, effort)?;
@@ -149,12 +141,9 @@ pub fn compare(
         row.push(floor.map_or_else(String::new, |ratio| format!("{ratio:.2}")));
         println!("{}", row.join("  "));
         rows.push(row);
-        if case.is_incr() && case.numbers == PLOTTED {
-            plotted.push(Group { pipeline: case.pipeline, us: costs.medians() });
-        }
     }
     let head = head(sides, &["command", "numbers", "pipeline"], &["floor"])?;
-    Ok((table(&head, &rows), plotted))
+    Ok(table(&head, &rows))
 }
 
 /// Returns the names of the columns, of which those of [`Costs::columns`] are in the middle.

@@ -58,7 +58,7 @@ pub fn compare(extent: &Extent) -> io::Result<String> {
         "plain / cluster client",
     ];
     Ok(format!(
-        "## Groups\n\nThree nodes, each in a [group](../concepts/groups.md) of its own. The first one gets {} counters, \
+        "## Groups\n\nThree nodes, each in a group of its own. The first one gets {} counters, \
          and then gives a third of the slots to each of the others. MiB by which INFO's `used_memory` has grown:\n\n\
          {memory}\n\
          CPU time of all processes of a side, in µs per INCR on {} keys: a node alone, without and with a \

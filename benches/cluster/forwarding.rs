@@ -50,7 +50,7 @@ pub fn compare(extent: &Extent) -> io::Result<String> {
     }
     let head = ["command", "pipeline", "local", "forwarded", "forwarded / local"];
     Ok(format!(
-        "## Forwarding\n\nTwo nodes, each in a [group](../concepts/groups.md) of its own. {CONNECTIONS} clients use {} keys of \
+        "## Forwarding\n\nTwo nodes, each in a group of its own. {CONNECTIONS} clients use {} keys of \
          the second node, either there (local) or through the first (forwarded). CPU time of both nodes, in µs per \
          command; the script increments its key. The sides took turns {} times; a ratio is the median (least–most) of \
          the turns.\n\n{}",

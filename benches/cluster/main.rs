@@ -3,11 +3,12 @@
 //! rest, nodes that divide the keys among them, what forwarding between these costs, how keys move,
 //! events and history, and nodes in three regions.
 //!
-//! `cargo bench --bench cluster` takes about an hour and stores the results in docs/benchmarks and
-//! docs/operate/regions.md. `-- cost`, or the name of another part, measures only that part.
-//! docs/benchmarks/running.md has the options.
+//! `cargo bench --bench cluster` takes about an hour and prints the results. `-- cost`, or the name
+//! of another part, measures only that part. docs/benchmarks/running.md has the options.
 //!
-//! All nodes run on this machine, as does the load generator, whose CPU time is not counted.
+//! All nodes run on this machine, as does the load generator, whose CPU time is not counted. The
+//! nodes run every command themselves (`ALL_LOCAL`), unless a part says otherwise. Only the part
+//! `order` measures the default settings.
 
 mod catch_up;
 mod cost;
@@ -30,7 +31,6 @@ mod regions;
 use headcount_bench_support as tools;
 use headcount_testkit::life::Size;
 use std::error::Error;
-use tools::document;
 use tools::parts::{self, Part};
 
 /// Size of a run.
@@ -82,7 +82,7 @@ const QUICK: Extent = Extent {
     far_samples: 3,
 };
 
-const PARTS: [Part<Extent>; 17] = [
+const PARTS: [Part<Extent>; 21] = [
     ("life", life::compare),
     ("absence", life::absence::measure),
     ("cost", cost::compare),
@@ -100,15 +100,12 @@ const PARTS: [Part<Extent>; 17] = [
     ("quorum", order::compare_quorum),
     ("moves", moves::compare),
     ("recording", recording::measure),
+    ("regions", regions::compare),
+    ("regions-life", life::compare_in_regions),
+    ("regions-latency", regions::latency::measure),
+    ("regions-limit", regions::limit::measure),
 ];
 
-const REGIONS_PARTS: [Part<Extent>; 2] =
-    [("regions", regions::compare), ("regions-life", life::compare_in_regions)];
-const REGIONS_GUIDE_PARTS: [Part<Extent>; 2] =
-    [("regions-latency", regions::latency::measure), ("regions-limit", regions::limit::measure)];
-
 fn main() -> Result<(), Box<dyn Error>> {
-    parts::run("cluster", &document::THREE_NODES, (FULL, QUICK), &PARTS)?;
-    parts::run("cluster", &document::REGIONS, (FULL, QUICK), &REGIONS_PARTS)?;
-    parts::run("cluster", &document::REGIONS_GUIDE, (FULL, QUICK), &REGIONS_GUIDE_PARTS)
+    parts::run("cluster", (FULL, QUICK), &PARTS)
 }

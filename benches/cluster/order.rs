@@ -33,7 +33,7 @@ pub fn compare(extent: &Extent) -> io::Result<String> {
     let rows = rows(&nodes, ("local-prefix", ["*", ""]), extent)?;
     let columns = ["command", "pipeline", "local", "default", "default / local"];
     let title = "## The default and local keys\n\nThree nodes without a log, with the default \
-                 settings and with [`local-prefix *`](../concepts/levels.md).";
+                 settings and with `local-prefix *`.";
     let (costs, waits) = (table(&columns, &rows), lone_updates(&nodes, extent)?);
     Ok(format!("{title} {}\n\n{costs}\n{waits}", method(extent)))
 }
@@ -69,7 +69,7 @@ pub fn compare_quorum(extent: &Extent) -> io::Result<String> {
     let rows = rows(&nodes, ("primary-quorum", ["no", "yes"]), extent)?;
     let columns = ["command", "pipeline", "without", "with", "with / without"];
     let title = "## A primary with a quorum\n\nThree nodes without a log, with and without \
-                 [`primary-quorum`](../concepts/quorum.md). All keys have a `primary-prefix`.";
+                 `primary-quorum`. All keys have a `primary-prefix`.";
     Ok(format!("{title} {}\n\n{}", method(extent), table(&columns, &rows)))
 }
 

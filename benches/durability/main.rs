@@ -1,8 +1,8 @@
 //! Compares the persistence of Headcount and redis-server: its cost, and the speed of a restart.
 //!
-//! `cargo bench --bench durability` takes about fifteen minutes and stores the results in
-//! docs/benchmarks/durability.md. `-- cost`, or the name of another part, measures only that part.
-//! With `-- --quick` or HEADCOUNT_BENCH_SHORT=1 it only checks that the benchmark works.
+//! `cargo bench --bench durability` takes about fifteen minutes and prints the results. `-- cost`,
+//! or the name of another part, measures only that part. With `-- --quick` or
+//! HEADCOUNT_BENCH_SHORT=1 it only checks that the benchmark works.
 //!
 //! The servers store their files in the temporary directory (`TMPDIR`), so the results apply to its
 //! disk.
@@ -46,7 +46,7 @@ const PARTS: [Part<Extent>; 3] =
     [("cost", cost::compare), ("loading", loading::compare), ("pause", pause::compare)];
 
 fn main() -> Result<(), Box<dyn Error>> {
-    tools::parts::run("durability", &tools::document::DURABILITY, (FULL, QUICK), &PARTS)
+    tools::parts::run("durability", (FULL, QUICK), &PARTS)
 }
 
 /// Divides each of our numbers by the corresponding one of the other server.

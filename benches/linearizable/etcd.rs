@@ -43,6 +43,8 @@ impl Etcd {
                 started => etcd.nodes.push(Running(started?)),
             }
         }
+        // This prints the version that the results are compared with.
+        Command::new("etcd").arg("--version").status()?;
         build_clients()?;
         etcd.wait_until_up()?;
         Ok(Some(etcd))

@@ -1,12 +1,11 @@
 //! Compares linearizable counters of three Headcount voters with compare-and-swap on three etcd
 //! nodes. Both sync every write to disk.
 //!
-//! `cargo bench --bench linearizable` takes about eight minutes and stores the results in
-//! docs/benchmarks/linearizable.md. `-- hot`, or the name of another part, measures only that part.
-//! `-- --seconds=1` shortens each turn from 4 seconds, and `-- --clients=64` measures only that
-//! number of clients. With `--quick` or HEADCOUNT_BENCH_SHORT=1 it only checks that the benchmark
-//! works and stores nothing. Without `etcd` in PATH (Debian's package `etcd-server`), only
-//! Headcount is measured.
+//! `cargo bench --bench linearizable` takes about eight minutes and prints the results. `-- hot`,
+//! or the name of another part, measures only that part. `-- --seconds=1` shortens each turn from 4
+//! seconds, and `-- --clients=64` measures only that number of clients. With `--quick` or
+//! HEADCOUNT_BENCH_SHORT=1 it only checks that the benchmark works. Without `etcd` in PATH
+//! (Debian's package `etcd-server`), only Headcount is measured.
 //!
 //! All nodes run on this machine, as do the clients, whose CPU time is not counted. The nodes
 //! store their files in the temporary directory (`TMPDIR`), so the results apply to its disk.
@@ -51,5 +50,5 @@ fn main() -> Result<(), Box<dyn Error>> {
     };
     let full = extent(5, Duration::from_secs(4), &[1, 4, 16, 64, 256, 1024, 4096]);
     let quick = extent(1, Duration::from_millis(500), &[1, 64]);
-    tools::parts::run_all("linearizable", &tools::document::LINEARIZABLE, (full, quick), &PARTS)
+    tools::parts::run_all("linearizable", (full, quick), &PARTS)
 }

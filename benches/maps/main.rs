@@ -1,8 +1,8 @@
 //! Compares the store's sharded key table with DashMap, using the same entries, and measures
 //! heartbeats on two threads.
 //!
-//! `cargo bench --bench maps` stores the results in docs/benchmarks/one-node.md. With `-- --quick`
-//! it only checks that the benchmark works.
+//! `cargo bench --bench maps` prints the results. With `-- --quick` it only checks that the
+//! benchmark works.
 
 mod protocol;
 mod renewals;
@@ -20,7 +20,7 @@ use std::hint::black_box;
 use std::sync::Barrier;
 use std::time::Instant;
 use support::process::thread_cpu_ns;
-use support::{document, machine, median, profile, short, table};
+use support::{machine, median, profile, short, table};
 use tables::{Boxed, Inline, InlineFewShards, PIPELINE, SHARDS, Sharded, Table};
 
 type Name = [u8; 16];
@@ -35,11 +35,10 @@ struct Extent {
     keys: usize,
     /// Number of additions per thread.
     adds: usize,
-    keeps_results: bool,
 }
 
-const FULL: Extent = Extent { rounds: 7, keys: 1_000_000, adds: 2_000_000, keeps_results: true };
-const QUICK: Extent = Extent { rounds: 2, keys: 10_000, adds: 20_000, keeps_results: false };
+const FULL: Extent = Extent { rounds: 7, keys: 1_000_000, adds: 2_000_000 };
+const QUICK: Extent = Extent { rounds: 2, keys: 10_000, adds: 20_000 };
 
 /// A table and its measurements in each round.
 struct Candidate {
@@ -77,13 +76,8 @@ fn main() -> Result<(), Box<dyn Error>> {
             (candidate.measure)(candidate, &names, extent, round as u64);
         }
     }
-    let parts = [("maps", report(&candidates, extent)?), ("renewals", renewals::measure(extent))];
-    for (name, text) in parts {
-        println!("{text}");
-        if extent.keeps_results {
-            document::put_part(&document::ONE_NODE, name, &text)?;
-        }
-    }
+    println!("{}", report(&candidates, extent)?);
+    println!("{}", renewals::measure(extent));
     Ok(())
 }
 

@@ -18,7 +18,8 @@ const DEADLINE: MemberDeadline = MemberDeadline::Set(Some(NOW_MS + 3_600_000));
 /// The number of heartbeats between two drains, which are not timed.
 const STEP: usize = 32_768;
 
-/// Returns the part of the document.
+/// Returns the text of the results. They depend on where the host puts the two cores: two threads
+/// are hardly faster than one while their cores share no cache.
 pub fn measure(extent: Extent) -> String {
     let members: Vec<_> = super::names(extent.keys / 10);
     let keyspace =

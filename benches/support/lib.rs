@@ -1,7 +1,5 @@
-//! Shared parts of the benchmarks: statistics, tables, servers, the load generator and the
-//! documents with the results.
+//! Shared parts of the benchmarks: statistics, tables, servers and the load generator.
 
-pub mod document;
 pub mod limiter;
 pub mod load;
 pub mod machine;

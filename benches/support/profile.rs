@@ -6,7 +6,7 @@ use std::path::Path;
 
 /// Returns the Cargo profile of the measured program. `HEADCOUNT_BENCH_PROFILE` names that of
 /// `HEADCOUNT_BENCH_PROGRAM`, which is unknown otherwise.
-pub fn measured_profile() -> Option<String> {
+fn measured_profile() -> Option<String> {
     match other_headcount() {
         Some(_) => env::var("HEADCOUNT_BENCH_PROFILE").ok(),
         None => Some(own_profile()),

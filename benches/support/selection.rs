@@ -20,11 +20,6 @@ pub fn number(name: &str) -> io::Result<Option<usize>> {
     option(name).map(|it| it.parse().ok().filter(|it| *it > 0).ok_or_else(invalid)).transpose()
 }
 
-/// Whether the command line has no option with a value.
-pub fn is_default() -> bool {
-    !std::env::args().any(|word| word.starts_with("--") && word.contains('='))
-}
-
 /// Whether the row with this name is to be measured: it contains one of the texts of `--only`, or
 /// there is no such option.
 pub fn is_selected(name: &str) -> bool {

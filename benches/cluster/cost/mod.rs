@@ -1,5 +1,20 @@
 //! Compares what three nodes cost with a Redis primary and two replicas: the CPU time of writes and
-//! of rest, and the lag. Each workload has new servers.
+//! of rest, and the lag. A third side, one node without peers, gives the floor. The part takes
+//! about six minutes.
+//!
+//! - **Servers.** Each workload gets new servers. They rest for 6 s at first, in which new nodes
+//!   compare their data twice.
+//! - **Keys.** Before the first turn, each node writes every key, as happens behind a load
+//!   balancer. So a counter has a cell of each node.
+//! - **Turns.** A turn ends when WAIT says that all servers have its writes. Its CPU time is that
+//!   of all threads of the three processes until their next turn begins. So it includes deferred
+//!   work, such as writing the log, and the idle time during the other sides' turns.
+//! - **The paced load** goes to all sides at once. Each turn takes 2 s, so it includes the timers
+//!   that a server with little load pays for.
+//! - **Wake-ups** are the voluntary context switches of all threads.
+//!
+//! For `--only`, rows are named like `hincrby/pipelined`, `hincrby/single` and `hincrby/paced`. The
+//! rows without a workload are `rest` and `lag`.
 
 pub mod many_nodes;
 mod rest;
@@ -36,7 +51,7 @@ pub fn compare(extent: &Extent) -> io::Result<String> {
     let mut paragraphs = vec![format!(
         "## CPU time per write\n\nThree nodes against a primary of {} with two replicas, all with a log \
          (`appendfsync everysec`). The sides took turns {} times. Numbers are medians; a ratio is that of the nodes to \
-         Redis in each turn: the median (least–most). [The method](running.md#the-cost-of-a-cluster).\n",
+         Redis in each turn: the median (least–most).\n",
         Server::redis()?.version()?,
         extent.turns
     )];

@@ -9,7 +9,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 /// A kind of write.
 pub struct Workload {
     pub name: &'static str,
-    /// Explains the workload in the document.
+    /// Explains the workload below the table of results.
     pub description: &'static str,
     /// Number of keys or members, of which each request writes one.
     pub items: usize,

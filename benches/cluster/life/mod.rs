@@ -1,6 +1,42 @@
 //! Measures the life of a cluster beside that of Redis with two replicas. The workloads and phases
 //! are those of `headcount_testkit::life`. Each workload has servers of its own on each side, and
-//! all run at the same time.
+//! all run at the same time. The part `life` takes five and a half minutes.
+//!
+//! Expiry times are short, so that minutes stand for days. The servers write a log and sync it once
+//! a second. Proxies between them add 1 ms and allow 100 Mbit/s. In Redis the faults hit a replica,
+//! but the primary is restarted too, without a failover.
+//!
+//! Each request goes to a random node, or to the primary of Redis. If that server is down or
+//! loading, the request goes to the next node or is repeated. Requests that are 100 ms late are
+//! left out. The results say so if that happens to a tenth of the requests of a healthy cluster.
+//!
+//! # Statistics
+//!
+//! - **CPU time, bytes to peers and bytes to disk** are those of all three servers, per request. At
+//!   50 requests a second, timers and acknowledgements are a good part of them. Bytes to disk are
+//!   the growth of all files.
+//! - **Allocated and resident memory** are `used_memory` and the RSS of the largest server at the
+//!   end of the phase. The peak is the highest RSS during the phase.
+//! - **The wait** is the longest time that a command took, with its retries.
+//! - **The lag** is the longest time until all nodes showed a write, of one write each second. A
+//!   node counts from its start, also while it answers LOADING, but not while it is paused or cut
+//!   off.
+//! - **Wrong results** are found by the applications, which check their replies. After each phase
+//!   but the partition they rest for a second, and check their keys on all running nodes. No check
+//!   depends on the last second's writes. A key that lacks its expiry and a session that is back
+//!   after its logout are deleted, so that they count once.
+//!
+//! # In three regions
+//!
+//! In `regions-life` the faults hit the node in ap, and the node in us is replaced. Then the link
+//! between eu and ap turns silent for 40 s, while the users keep going to all nodes.
+//!
+//! - The two ends miss each other's writes until they have a tunnel through us. That takes longer
+//!   than the second that the checks allow, so some replies count as wrong sums.
+//! - Redis's replica in ap gets no writes meanwhile. That counts for its lag, but gives no wrong
+//!   results, because nothing reads from it.
+//! - The proxy accepts dials while it is silent, and delivers them at the end. They add about
+//!   330 kB to the bytes of the mended link.
 
 pub mod absence;
 mod cluster;
@@ -9,9 +45,9 @@ mod meter;
 mod node;
 mod tables;
 
+use super::Extent;
+use super::tools::selection;
 use super::tools::server::{Program, Server, redis_programs};
-use super::tools::{document, parts, selection};
-use super::{Extent, FULL};
 use cluster::{Layout, RealCluster};
 use headcount_testkit::life::{self, PhaseReport, Size, WORKLOADS, Workload};
 use headcount_testkit::{Kind, Launch};
@@ -50,7 +86,7 @@ struct Outcome {
     sides: Vec<Vec<PhaseReport>>,
 }
 
-/// Returns the overview. The tables with all statistics have a document of their own.
+/// Prints the tables with all statistics, and returns the overview.
 ///
 /// # Errors
 /// Fails if a server ends or stops answering. Wrong results are only counted.
@@ -58,17 +94,11 @@ pub fn compare(extent: &Extent) -> io::Result<String> {
     let size = size(extent)?;
     let (sides, versions) = sides()?;
     let outcomes = run_all(&sides, Layout::Zones, size)?;
-
-    let details = tables::details(&outcomes, &versions);
-    println!("{details}");
-    if size == FULL.life && document::takes_results() {
-        let origin = parts::under("cluster", "life").map_err(io::Error::other)?;
-        document::put_part(&document::LIFE, "life", &format!("{details}\n{origin}"))?;
-    }
+    println!("{}", tables::details(&outcomes, &versions));
     Ok(tables::overview(&outcomes, &versions, size))
 }
 
-/// Returns the overview of a life in three regions. All other statistics are only printed.
+/// Does the same as [`compare`] for a life in three regions.
 ///
 /// # Errors
 /// Fails like [`compare`].

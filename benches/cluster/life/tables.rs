@@ -65,8 +65,7 @@ pub fn overview(outcomes: &[Outcome], versions: &[String], size: Size) -> String
          The limiters have windows of a second, in one *reused* key or in a *new* one each.\n\n\
          **↑ marks what still grows at the end of a phase.** A key is *endless* if it does not expire, a session *back* \
          if it is valid after its logout, and a session or member *lost* if it is gone too early. \
-         The workloads provoke these races, and the phases differ in length, so the counts are no rates. \
-         [CPU time, disk, resident memory, waits and lag](life.md); [the method](running.md#the-life-of-a-cluster).\n\n{}",
+         The workloads provoke these races, and the phases differ in length, so the counts are no rates.\n\n{}",
         size.requests_per_s,
         by_phase(&OVERVIEW, outcomes, versions, size)
     )
@@ -75,7 +74,7 @@ pub fn overview(outcomes: &[Outcome], versions: &[String], size: Size) -> String
 pub fn overview_of_regions(outcomes: &[Outcome], versions: &[String], size: Size) -> String {
     format!(
         "## The life of a cluster\n\n\
-         One node in each region goes through [the usual phases](running.md#the-life-of-a-cluster), with {} requests a second. \
+         One node in each region goes through the phases of `life`, with {} requests a second. \
          Then the link\nbetween eu and ap turns silent, while us reaches both. The columns of the other servers have the healthy \
          value and, in brackets, the\nhighest, or the sum of all wrong results. ↑ marks what still grows at the end of a phase.\n\n{}",
         size.requests_per_s,

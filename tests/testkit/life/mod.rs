@@ -1,6 +1,6 @@
 //! The life of a cluster of three nodes: what applications ask of it, what happens to it meanwhile,
 //! and what that costs. The benchmark runs it on processes, and the simulator in virtual time; each
-//! implements [`Cluster`]. docs/benchmarks/running.md describes the method.
+//! implements [`Cluster`]. benches/cluster/life/mod.rs describes the method.
 
 mod absences;
 mod balancer;
