@@ -1,4 +1,4 @@
-# Alerts for Prometheus, to be named in its rule_files. docs/reference/metrics.md lists them.
+# Alerts for Prometheus, to be named in its rule_files. docs/reference/problems.md lists them.
 #
 # A node or a group that is away fires one alert. So the reports of all nodes are combined first, and an alert leaves out
 # what a graver one explains. The labels job, namespace and app_kubernetes_io_instance tell clusters apart; only the first

@@ -1,5 +1,5 @@
-//! Generates redis.conf.example, docs/reference/configuration.md and the flags of `--help` from the
-//! table of directives.
+//! Generates redis.conf.example, the directives in docs/reference/configuration.md and the flags of
+//! `--help` from the table of directives.
 
 use std::fmt::Write;
 
@@ -50,64 +50,16 @@ fn when(directive: &Directive) -> &'static str {
     }
 }
 
-const REFERENCE_HEAD: &str = "\
-# Configuration
-
-Headcount is started and configured as Redis is:
-
-```sh
-headcount                                  # the defaults
-headcount /etc/headcount.conf              # a file
-headcount /etc/headcount.conf --port 7001  # a file, then flags
-headcount --port 7001 --bind 127.0.0.1 ::1 --save \"\"
-headcount - < headcount.conf               # standard input
-```
-
-Every directive is also a flag: `--name value value …` up to the next `--`, or `--name=value`. The file is read first, then
-standard input, then the flags. The last value applies, also for `bind` and `http-bind`, unless a directive says that it may be repeated.
-If a directive or its value is invalid, the server exits
-with code 1, and the message has the line and the reason. A valid value that Headcount does not support is refused
-only after everything has been read, so a flag can override it.
-
-A file has one directive per line: its name in any case, then its arguments. Lines that begin with `#` are comments;
-a comment after the arguments is refused, so a value that begins with `#` needs quotes unless it is the only argument.
-The words of a list are separated by any blanks, also within quotes, and never by commas.
-Put arguments that contain spaces in quotes. `\"…\"` supports the escapes `\\n \\r \\t \\a \\b \\xHH`, and `'…'`
-only `\\'`. Sizes may have a unit: `1k` is 1000 bytes, `1kb` 1024; likewise `m`, `mb`, `g`, `gb`.
-
-`include path` inserts another file, up to 16 files deep. The path may contain the wildcards `*`, `?` and `[a-z]`;
-matching files are read in the order of their names, and a pattern may match none.
-
-At run time, `CONFIG GET pattern …` shows values, and `CONFIG SET name value …` changes one or more directives, all or
-none of them. `CONFIG REWRITE` writes the changes to the file, and keeps its comments and the order of its lines. It does
-not change included files. So put `include` lines first, and do not set directives there that you change by CONFIG SET.
-
-`redis.conf.example`, in the root of the repository, has every directive with its default.
-
-## Mistakes in lists
-
-Almost any word is a valid prefix. So the log at start and `headcount status` name the prefixes in effect, and the server
-looks for these mistakes:
-
-| example | result | if it is no mistake |
-|---|---|---|
-| `--primary-prefix *` without quotes, which the shell replaces by the names of all files | refused | repeat the flag for each value |
-| `--events-prefix room*`, or any other value of a list in a flag that names a file | a warning | |
-| `--events-prefix online history-prefix online`: a directive within a list | refused | repeat the flag; in a file, use quotes |
-| the prefix `room:*` or `a:,b:` | refused | |
-| a prefix such as `yes`, `room:?`, `$PREFIX` or `timeout` | a warning, and the hint `prefix-doubtful` | |
-";
-
 const WITHOUT_EFFECT_HEAD: &str = "\
-So that existing configuration files work, Headcount accepts these directives of Redis and Valkey. CONFIG GET returns their
-values, but they have no effect. A value that asks for a safety which the node would not give stops the start: in a cluster,
-`replica-serve-stale-data no` does, for example. With their defaults:
+Headcount accepts these directives of Redis and Valkey, so that existing configuration files work. CONFIG GET returns their values, but
+they have no effect. The server does not start if a value asks for a safety that Headcount would not give, such as
+`replica-serve-stale-data no` in a cluster.
 ";
 
-/// Returns the text of docs/reference/configuration.md, which describes every directive.
+/// Returns the sections of docs/reference/configuration.md that describe the directives.
 pub fn reference() -> String {
     let default = Config::default();
-    let mut text = REFERENCE_HEAD.to_owned();
+    let mut text = String::new();
     for section in SECTIONS {
         let _ = writeln!(text, "\n## {}", section.title);
         for directive in section.directives {
@@ -120,18 +72,27 @@ pub fn reference() -> String {
 
 fn without_effect() -> String {
     let mut text = format!("\n## {}\n\n{WITHOUT_EFFECT_HEAD}\n", WITHOUT_EFFECT.title);
+    let ignored = WITHOUT_EFFECT.directives.iter().filter(|it| it.only_default.is_none());
+    let _ = writeln!(text, "{}", Vec::from_iter(ignored.map(names)).join(", "));
+    text.push_str("\nThe following directives accept only their default:\n\n");
     for directive in WITHOUT_EFFECT.directives {
-        let lines = directive.lines(&Config::default()).join(", ");
-        let _ = write!(text, "- `{lines}`");
-        if !directive.aliases.is_empty() {
-            let _ = write!(text, ", also called {}", aliases(directive));
-        }
         if let Some(reason) = directive.only_default {
-            let _ = write!(text, ". Other values are refused: {reason}");
+            let lines = directive.lines(&Config::default()).join(", ");
+            let _ = write!(text, "- `{lines}`");
+            if !directive.aliases.is_empty() {
+                let _ = write!(text, ", also called {}", aliases(directive));
+            }
+            let _ = writeln!(text, ": {reason}");
         }
-        text.push('\n');
     }
     text
+}
+
+fn names(directive: &Directive) -> String {
+    match directive.aliases {
+        [] => format!("`{}`", directive.name),
+        _ => format!("`{}`, {}", directive.name, aliases(directive)),
+    }
 }
 
 fn aliases(directive: &Directive) -> String {
@@ -140,20 +101,23 @@ fn aliases(directive: &Directive) -> String {
 }
 
 fn reference_entry(directive: &Directive, default: &Config) -> String {
-    let mut text = format!("\n### {}\n\n{}\n\n", directive.name, directive.about);
-    let _ = writeln!(text, "- Values: `{}`", directive.syntax());
-    let defaults: Vec<_> =
-        directive.lines(default).iter().map(|line| format!("`{line}`")).collect();
-    let defaults = if defaults.is_empty() { "none".to_owned() } else { defaults.join(", ") };
-    let _ = writeln!(text, "- Default: {defaults}");
-    if let Some(reason) = directive.only_default {
-        let _ = writeln!(text, "- Other values are refused: {reason}");
-    }
+    let Directive { name, about, .. } = directive;
+    let lines = directive.lines(default);
+    let values = lines.iter().map(|line| line.strip_prefix(name).unwrap_or(line).trim_start());
+    let values: Vec<_> = values.map(|value| format!("`{value}`")).collect();
+    let defaults = if values.is_empty() { "none".to_owned() } else { values.join(", ") };
+    let mut text = format!("\n### {name}\n\n{about}\n\n");
+    let _ = write!(text, "Values: `{}`. Default: {defaults}.", directive.syntax());
     if !directive.aliases.is_empty() {
-        let _ = writeln!(text, "- Also called: {}", aliases(directive));
+        let _ = write!(text, " Also called {}.", aliases(directive));
     }
-    let _ = writeln!(text, "- {}", when(directive));
-    text
+    if !matches!(directive.change, Mutability::AtRunTime) {
+        let _ = write!(text, " {}", when(directive));
+    }
+    if let Some(reason) = directive.only_default {
+        let _ = write!(text, " Other values are refused: {reason}");
+    }
+    text + "\n"
 }
 
 /// Returns the part of `--help` that lists the flags.

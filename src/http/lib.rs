@@ -39,5 +39,7 @@ mod routes;
 mod slow_log;
 mod thread;
 
+pub use metrics::row::Row as MetricRow;
+pub use metrics::table::{GROUP_ROWS, PEER_ROWS, SECTIONS as METRIC_SECTIONS};
 pub use permits::{CONNECTIONS_MAX, PERMITS_MAX};
 pub use thread::{HttpError, HttpThread};

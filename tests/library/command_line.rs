@@ -1,12 +1,14 @@
-//! Generates the man page and the shell completions from the definition of the subcommands.
-//! `UPDATE_EXPECT=1 cargo test --test library command_line` rewrites them.
+//! Generates the man page, the shell completions and the options in the manual from the definition
+//! of the subcommands. `UPDATE_EXPECT=1 cargo test --test library command_line` rewrites them.
 
+mod manual;
+
+use crate::generated;
 use clap::{Arg, Command};
 use clap_complete::Shell;
 use clap_mangen::Man;
 use headcount_tools::cli;
-use std::path::Path;
-use std::{fs, io};
+use std::io;
 
 const UPDATE: &str = "UPDATE_EXPECT=1 cargo test --test library command_line";
 /// The man page, with a placeholder for its generated part.
@@ -20,13 +22,13 @@ fn the_man_page_and_the_completions_are_up_to_date() {
         ("packaging/completions/_headcount", completions(Shell::Zsh)),
         ("packaging/completions/headcount.fish", completions(Shell::Fish)),
     ] {
-        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(name);
-        if std::env::var_os("UPDATE_EXPECT").is_some() {
-            fs::write(&path, &text).expect("the file can be written");
-        }
-        let file = fs::read_to_string(&path).unwrap_or_default();
-        assert!(file == text, "{name} differs from the subcommands: run `{UPDATE}`");
+        generated::check_file(name, &text);
     }
+}
+
+#[test]
+fn the_options_in_the_manual_are_up_to_date() {
+    generated::check_part("docs/reference/command-line.md", &manual::sections(&cli::command()));
 }
 
 fn completions(shell: Shell) -> String {

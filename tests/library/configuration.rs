@@ -6,6 +6,7 @@ mod chart;
 mod judged;
 mod spellings;
 
+use crate::generated;
 use any::{any_config, any_line};
 use headcount_config::table::{self, Directive, Mutability, SECTIONS, ValueKind, Visibility};
 use headcount_config::{Config, LogLevel, Permission, RewriteScope, SetError, lines};
@@ -377,22 +378,9 @@ fn the_example_file_contains_the_defaults() {
 /// `UPDATE_EXPECT=1 cargo test --test library configuration` writes the generated files anew.
 #[test]
 fn generated_files_are_up_to_date() {
-    let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR"));
-    for (name, text) in [
-        ("redis.conf.example", headcount_config::example()),
-        ("docs/reference/configuration.md", headcount_config::reference()),
-        ("packaging/helm/headcount/directives.yaml", chart::directives()),
-    ] {
-        let path = root.join(name);
-        if std::env::var_os("UPDATE_EXPECT").is_some() {
-            std::fs::write(&path, &text).expect("the file can be written");
-        }
-        let file = std::fs::read_to_string(&path).unwrap_or_default();
-        assert!(
-            file == text,
-            "{name} differs from the table of directives: run with UPDATE_EXPECT=1"
-        );
-    }
+    generated::check_file("redis.conf.example", &headcount_config::example());
+    generated::check_file("packaging/helm/headcount/directives.yaml", &chart::directives());
+    generated::check_part("docs/reference/configuration.md", &headcount_config::reference());
 }
 
 /// The expected text is what redis-server 7.0.15 writes after the same changes, without directives

@@ -6,6 +6,7 @@ mod command_line;
 mod command_table;
 mod configuration;
 mod docs;
+mod generated;
 mod layers;
 mod lua;
 mod prose;

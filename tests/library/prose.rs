@@ -1,5 +1,5 @@
-//! Checks that comments fit into a line and use the names of the code, and that links in the
-//! documentation lead somewhere.
+//! Checks that comments fit into a line and use the names of the code, that links and paths of
+//! pages lead somewhere, and that the manual stays short.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -96,6 +96,15 @@ fn targets(page: &str) -> impl Iterator<Item = &str> {
         .filter(|link| !link.contains("://") && !link.starts_with("mailto:") && !link.contains(' '))
 }
 
+/// Whether a file exists, and has the section if it is a page.
+fn exists(file: &Path, section: &str) -> bool {
+    let is_page = file.extension().is_some_and(|extension| extension == "md");
+    file.exists()
+        && (section.is_empty()
+            || !is_page
+            || anchors(&fs::read_to_string(file).unwrap_or_default()).contains(section))
+}
+
 #[test]
 fn links_in_pages_lead_somewhere() {
     let mut dead = Vec::new();
@@ -107,12 +116,7 @@ fn links_in_pages_lead_somewhere() {
                 "" => page.clone(),
                 _ => page.with_file_name("").join(path),
             };
-            let is_page = file.extension().is_some_and(|extension| extension == "md");
-            let is_there = file.exists()
-                && (fragment.is_empty()
-                    || !is_page
-                    || anchors(&fs::read_to_string(&file).unwrap_or_default()).contains(fragment));
-            if !is_there {
+            if !exists(&file, fragment) {
                 dead.push(format!("{}: {target}", page.display()));
             }
         }
@@ -120,18 +124,40 @@ fn links_in_pages_lead_somewhere() {
     assert!(dead.is_empty(), "{}", dead.join("\n"));
 }
 
-/// GET /problems and the dashboard name pages and sections.
+/// Problems, errors, alerts and comments name pages and sections of the manual.
 #[test]
-fn problems_name_sections_that_exist() {
-    let mut count = 0;
-    for file in files(&root().join("src/node/health"), "rs") {
-        let text = fs::read_to_string(&file).expect("a source file");
-        let quoted = text.split('"').filter(|part| part.contains(".md#"));
-        for (page, section) in quoted.filter_map(|part| part.split_once('#')) {
-            let text = fs::read_to_string(root().join("docs").join(page)).expect("a page");
-            assert!(anchors(&text).contains(section), "{page}#{section}");
-            count += 1;
+fn paths_in_messages_and_comments_lead_to_their_sections() {
+    let is_in_path = |it: char| it.is_ascii_alphanumeric() || "/.#-".contains(it);
+    let folders = ["src", "tests", "benches", "packaging"].map(|folder| root().join(folder));
+    let extensions = ["rs", "js", "html", "json", "yml", "yaml", "tpl", "txt", "cfg", "service"];
+    let of_folder =
+        |folder| extensions.into_iter().flat_map(move |extension| files(folder, extension));
+    let (mut count, mut dead) = (0, Vec::new());
+    for file in folders.iter().map(PathBuf::as_path).flat_map(of_folder) {
+        let text = fs::read_to_string(&file).expect("a text");
+        for word in text.split(|it| !is_in_path(it)).filter(|word| word.contains(".md")) {
+            let path = word.rsplit("docs/").next().unwrap_or(word).trim_end_matches('.');
+            if path.split_once('/').is_some_and(|(part, _)| root().join("docs").join(part).is_dir())
+                && path.starts_with(char::is_alphabetic)
+            {
+                count += 1;
+                let (page, section) = path.split_once('#').unwrap_or((path, ""));
+                if !exists(&root().join("docs").join(page), section) {
+                    dead.push(format!("{}: {path}", file.display()));
+                }
+            }
         }
     }
-    assert!(count > 10, "{count} sections");
+    assert!(count > 100 && dead.is_empty(), "of {count} paths:\n{}", dead.join("\n"));
+}
+
+/// A manual that grows beyond this is no longer read. Drop a topic before you add one.
+#[test]
+fn the_manual_has_at_most_90_000_words() {
+    let others = ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "CHANGELOG.md"];
+    let pages =
+        files(&root().join("docs"), "md").into_iter().chain(others.map(|it| root().join(it)));
+    let texts = pages.map(|page| fs::read_to_string(page).expect("a page"));
+    let words: usize = texts.map(|text| text.split_whitespace().count()).sum();
+    assert!(words <= 90_000, "{words} words");
 }

@@ -1,5 +1,5 @@
 //! The column of the command table that says which class a command has, and so where it runs on a
-//! key without a prefix (docs/design/order.md).
+//! key without a prefix (docs/design/primary.md).
 
 use super::{Command, Flags};
 use crate::Args;

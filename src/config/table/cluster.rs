@@ -32,9 +32,9 @@ It also serves as the node's region, unless cluster-region is set.",
                 set: set_announce,
             },
             "Address of this node's cluster-port for other nodes, as host:port.
-If empty, it is the cluster-port at the first `bind` address or, if that is a wildcard, at the local
-address of the connection to the first peer. Set it if other nodes reach this node at another
-address, such as behind NAT.",
+If empty, the host is the first `bind` address. If that address is a wildcard, the host is the local
+address of the connection to the first peer. Set this directive if other nodes reach this node at
+another address, such as behind NAT.",
         ),
         Directive::new(
             "cluster-announce-ip",
@@ -51,8 +51,7 @@ If empty, the host at which other nodes reach it.",
             AtRunTime,
             number!(cluster_announce.port, Plain, 0..=65535),
             "Port that cluster clients are given for this node; 0 for the value of `port`.
-If it changes at run time, the other nodes learn of it at once. With `port 0`, it also stands for
-cluster-announce-tls-port, unless that is set.",
+With `port 0`, this directive is also the default of cluster-announce-tls-port.",
         ),
         Directive::new(
             "cluster-announce-tls-port",
@@ -71,22 +70,22 @@ cluster-announce-tls-port, unless that is set.",
             AtStart,
             yes_no!(cluster_member.redirects),
             "Whether this node sends clients to the group that has their keys, as a node of Redis Cluster does (MOVED).
-Only cluster clients understand that. With `no`, the node forwards their commands. `yes` needs a
+Only cluster clients understand MOVED. With `no`, the node forwards such commands. `yes` needs a
 cluster-port, and turns single-server-view off on this node.",
         ),
         Directive::new(
             "cluster-fold-writers",
             AtRunTime,
             yes_no!(cluster_lag.folds_writers),
-            "Whether the counts of nodes that have crashed, lost their data or been replaced are added up, so that
-counters do not grow with each of them. The cluster does that only if all of its nodes say `yes`.",
+            "Whether the cluster combines the subtotals that a counter keeps for crashed or replaced nodes.
+Combining saves memory, and changes no value. It happens only if all nodes have `yes`.",
         ),
         Directive::new(
             "cluster-garbage-budget",
             AtRunTime,
             number!(cluster_lag.garbage_budget_bytes, Memory, 0..=LONG_MAX),
-            "Bytes of deleted and expired data that a node keeps for absent nodes before it limits that data.
-From then on it keeps nothing of the keys and members that are created and end during the absence.
+            "Bytes of deleted and expired data that a node keeps for absent nodes before it begins to save memory.
+Above the budget, the node keeps no trace of keys and members that are both created and deleted during the absence.
 The budget is at most a quarter of what is left of maxmemory.",
         ),
         Directive::new(
@@ -151,8 +150,8 @@ regions. WAIT with REGIONS counts them. Either all nodes of a cluster should hav
             secret!(Cluster),
             "Secret shared by all nodes of a cluster. Nodes that do not know it are refused.
 It is never sent. It authenticates nodes, but does not encrypt. When it changes, connections to
-other nodes are closed, and only nodes with the new secret can reconnect. A node needs one
-unless its clients may do everything without a login.",
+other nodes are closed, and only nodes with the new secret can reconnect. A node that
+restricts its clients by a password or by permissions needs a secret.",
         )
         .sensitive(),
         Directive::new(
@@ -165,9 +164,8 @@ unless its clients may do everything without a login.",
             "cluster-sync-interval",
             AtRunTime,
             number!(cluster_sync_interval_s, Plain, 1..=INT_MAX),
-            "Seconds between two comparisons of the data with a peer that has writes of a node which this one cannot reach.
-A peer that reconnects is compared with at once. If nothing is missing, a node compares itself with one peer
-after 60 times this interval.",
+            "Seconds between two attempts to fetch the writes of an unreachable node from another peer.
+If no write is known to be missing, a node compares its data with one peer after 60 times this interval.",
         ),
         Directive::new(
             "cluster-window",
@@ -175,7 +173,8 @@ after 60 times this interval.",
             number!(cluster_lag.window_bytes, Memory, 1 << 20..=LONG_MAX),
             "Maximum size in bytes of the changes that a node keeps for peers that lag behind.
 A peer that lags further behind is brought up to date by comparing the data instead. These changes do not count
-towards maxmemory, and take at most half of what is left of it, or a sixteenth of it.",
+towards maxmemory. They are also limited to the larger of two sizes: half of the unused part of maxmemory, and a
+sixteenth of maxmemory.",
         ),
         Directive::new(
             "local-prefix",
@@ -184,14 +183,14 @@ towards maxmemory, and take at most half of what is left of it, or a sixteenth o
             "All commands on keys whose names start with this prefix run on the client's node; * for all keys.
 These commands wait for no other node, and work without a majority. But two nodes can then hand out
 the same lock or job, and a read can miss a write on another node. If a key also has a
-primary-prefix, the longer prefix decides. All nodes need the same prefixes, which are written as
-those of primary-prefix.",
+primary-prefix, the longer prefix decides. All nodes need the same prefixes.
+The syntax of prefixes is the same as for primary-prefix.",
         ),
         Directive::new(
             "min-replicas-max-lag",
             AtRunTime,
             number!(one_address.rules.min_replicas_max_lag_s, Plain, 0..=INT_MAX),
-            "Seconds of lag up to which a node counts for min-replicas-to-write; 0 turns that check off.
+            "Maximum lag in seconds of a node that counts for min-replicas-to-write; 0 turns that check off.
 A node that has been silent for cluster-node-timeout never counts.",
         )
         .aliases(&["min-slaves-max-lag"]),
@@ -199,7 +198,7 @@ A node that has been silent for cluster-node-timeout never counts.",
             "min-replicas-to-write",
             AtRunTime,
             number!(one_address.rules.min_replicas_to_write, Plain, 0..=INT_MAX),
-            "Writes to keys of primary-prefix get NOREPLICAS while fewer nodes follow the primary.",
+            "Minimum number of nodes that must follow the primary, or writes to keys of primary-prefix get NOREPLICAS.",
         )
         .aliases(&["min-slaves-to-write"]),
         Directive::new(
@@ -207,24 +206,24 @@ A node that has been silent for cluster-node-timeout never counts.",
             AtRunTime,
             number!(node_forget_after_s, Plain, 0..=INT_MAX),
             "Seconds of absence after which a node is removed from the cluster; 0 for never, and otherwise at least 60.
-Removal is final: what only that node has counted is missing from the cluster for good.
-A group of which all nodes are absent keeps them until CLUSTER FORGET removes them.",
+Removal is final: writes that only the removed node has are lost.
+If all nodes of a group are absent, only CLUSTER FORGET removes them.",
         ),
         Directive::new(
             "primary-prefix",
             AtRunTime,
             ValueKind::Words(PRIMARY_PREFIX),
-            "Counts and reads of keys whose names start with this prefix run on the primary, too; * for all keys.
+            "All commands on keys whose names start with this prefix run on the primary, even INCR and GET; * for all keys.
 The reply of INCR is then an id, and a limit is exact. These keys need a majority. The line may
 be repeated; `\"\"` clears the prefixes of earlier lines. All nodes need the same prefixes. Prefixes
-are separated by blanks, and are not patterns. One cannot contain any of `# , ; * ' \\`, begin with
+are separated by blanks, and are not patterns. A prefix cannot contain any of `# , ; * ' \\`, begin with
 `-`, `=`, `[`, `//`, `${` or `$(`, or end with `.conf`.",
         ),
         Directive::new(
             "primary-quorum",
             AtRunTime,
             yes_no!(one_address.rules.quorum),
-            "Whether a primary replies only once a majority of its group has what the reply shows.
+            "Whether a primary waits with its reply until a majority of its group has the write.
 With `yes` there are never two primaries, and a node without a majority answers NOQUORUM to decisions,
 such as SET NX, pops and scripts. With `no`, each side of a partition has a primary, so a lock can have
 two holders. All nodes need the same value.",

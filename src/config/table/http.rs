@@ -16,8 +16,8 @@ pub(crate) const HTTP: DirectiveSection = DirectiveSection {
             AtRunTime,
             ValueKind::Words(HTTP_ALLOW_ORIGIN),
             "Origins whose web pages may use the HTTP server, such as https://example.org; `*` for all.
-Without a password, requests also have to call the server by a name that it knows: an IP address, the name of this machine, a private
-name, such as one without a dot, or the host of one of these origins. Name all origins in one line or flag.",
+A server without a password also checks the Host header of each request. It accepts an IP address, the name of this machine, a
+private name (such as a name without a dot), and the host of each of these origins. Name all origins in one line or flag.",
         ),
         Directive::new(
             "http-bind",

@@ -64,23 +64,25 @@ whatever the policy, because the keys would disappear from all nodes.",
             "once-retention",
             AtRunTime,
             number!(once.retention_s, Plain, 1..=INT_MAX),
-            "Seconds for which a ONCE token is kept, unless its call chooses fewer by RETENTION.
-A retry after that executes the command again.",
+            "Seconds for which a ONCE token is kept. The option RETENTION of ONCE can choose a shorter time.
+A later retry executes the command again.",
         ),
         Directive::new(
             "once-tokens-max",
             AtRunTime,
             number!(once.tokens_max, Plain, 0..=LONG_MAX),
-            "Maximum number of ONCE tokens that are kept. Beyond it, new tokens are refused, except for users who
-have stored less than half of this number on the node. Each node counts the tokens separately, ten
+            "Maximum number of ONCE tokens that are kept.
+At the limit, new tokens are refused. A user who has stored less than half of this number on the
+node is exempt. Each node counts the tokens separately, ten
 times a second, so the limit can be exceeded slightly.",
         ),
         Directive::new(
             "once-tokens-max-memory",
             AtRunTime,
             number!(once.tokens_max_bytes, Memory, 0..=ULONG_MAX),
-            "Maximum memory of the ONCE tokens of all nodes, and at most half of maxmemory; 0 leaves only that
-limit. Beyond it, new tokens are refused. The last eighth is kept for users who have few tokens.",
+            "Maximum memory for the tokens of ONCE, including the tokens that other nodes have accepted.
+Tokens never get more than half of maxmemory, and with 0 that is the only limit. At the limit, new
+tokens are refused. The last eighth of the memory is reserved for users who have few tokens.",
         ),
     ],
 };

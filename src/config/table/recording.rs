@@ -20,22 +20,22 @@ Beyond it the oldest are removed, even if a consumer group has not read them.",
             AtRunTime,
             ValueKind::Words(EVENTS_PREFIX),
             "Joins and leaves are recorded for sets, hashes and sorted sets whose names start with this prefix; * for all.
-They are entries of the stream `hc:events:{key}`. All nodes need the same prefixes, which are
-written as those of primary-prefix.",
+They are entries of the stream `hc:events:{key}`. All nodes need the same prefixes.
+The syntax of prefixes is the same as for primary-prefix.",
         ),
         Directive::new(
             "events-retention",
             AtRunTime,
             number!(recording.events_retention_s, Plain, 1..=INT_MAX),
-            "Seconds for which events are kept, and the time at which a member has left.",
+            "Seconds for which events are kept. The time at which a member was last seen is kept equally long.",
         ),
         Directive::new(
             "history-prefix",
             AtRunTime,
             ValueKind::Words(HISTORY_PREFIX),
             "Sums and peaks are recorded for keys whose names start with this prefix; * for all.
-TS.RANGE reads them by minute, hour or day. All nodes need the same prefixes, which are written as
-those of primary-prefix.",
+TS.RANGE reads them by minute, hour or day. All nodes need the same prefixes.
+The syntax of prefixes is the same as for primary-prefix.",
         ),
         Directive::new(
             "history-retention",
@@ -58,9 +58,10 @@ All nodes need the same. Days that are stored already keep their bounds.",
             "recording-max-memory",
             AtRunTime,
             number!(recording.max_bytes, Memory, 0..=ULONG_MAX),
-            "Memory that events and history may take on a node, and at most half of maxmemory; 0: no limit of its own.
-From half of it on, no further keys are recorded. At the limit, joins wait and history has gaps.
-History leaves a quarter of it to events.",
+            "Maximum memory for events and history on a node.
+They never get more than half of maxmemory, and with 0 that is the only limit. At half of the limit,
+recording starts for no further key. At the limit, join events are delayed and history has gaps. A
+quarter of the limit is reserved for events.",
         ),
     ],
 };

@@ -58,8 +58,8 @@ The line may be repeated. ACL rules still use the original names.",
             AtRunTime,
             secret!(Password),
             "Password of the default user, which clients send with AUTH; if empty, none is needed.
-It also applies if a `user` line or the aclfile describes that user without a password. If they give it only
-other passwords, the server does not start.",
+The password also applies if a `user` line or the aclfile defines the default user without a password. If the
+default user is defined with different passwords only, the server does not start.",
         )
         .sensitive(),
         Directive::new(

@@ -112,14 +112,14 @@ Only those with ECDHE, and with AES-GCM or ChaCha20, are supported.",
             AtRunTime,
             choice!(tls.cluster, TlsCluster),
             "Whether peers connect by TLS. All need certificates from the same authority.
-`optional` is for the change from `no` to `yes`, node by node: a node uses TLS with those that can, and no TLS with
-the others.",
+Use `optional` to change a cluster from `no` to `yes` node by node. With `optional`, a node uses TLS only with the
+peers that support it.",
         ),
         Directive::new(
             "tls-expected-peer-name",
             AtRunTime,
             ValueKind::Words(EXPECTED_PEER_NAME),
-            "Names of which the certificate of a peer needs one; if empty, the authority's signature is enough.
+            "The certificate of a peer must contain one of these names; if empty, the authority's signature is enough.
 The common name counts only in a certificate without subjectAltName. It needs `tls-cluster yes`.",
         ),
         Directive::new(

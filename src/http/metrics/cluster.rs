@@ -2,7 +2,7 @@
 //! names as labels, so that rules can join them to the other metrics.
 
 use super::label;
-use super::table::{MetricKind, PEER_METRICS};
+use super::table::{self, GROUP_ROWS, PEER_ROWS};
 use super::text::Exposition;
 use headcount_command::server::info::{InfoReport, InfoValue};
 
@@ -14,41 +14,37 @@ pub(crate) fn write(text: &mut Exposition, info: &InfoReport) {
 }
 
 fn write_region(text: &mut Exposition, info: &InfoReport) {
-    let name = "headcount_node_region_info";
-    text.family(name, MetricKind::Gauge, "The region and the zone of this node.");
+    text.family(&table::NODE_REGION);
     let [region, zone] = ["region", "availability_zone"].map(|field| label(info.get(field)));
     if !region.is_empty() {
-        text.sample(name, &[("region", &region), ("zone", &zone)], 1.0);
+        text.sample(&table::NODE_REGION, &[&region, &zone], 1.0);
     }
 }
 
 fn write_peers(text: &mut Exposition, info: &InfoReport) {
     let labels = |peer: &InfoValue| ["node", "addr", "group"].map(|it| label(peer.part(it)));
     let peers: Vec<_> = info.family("peer").map(|(_, peer)| (peer, labels(peer))).collect();
-    let name = "headcount_peer_info";
-    text.family(name, MetricKind::Gauge, "The group of the peer.");
+    text.family(&table::PEER_INFO);
     for (_, [node, address, group]) in &peers {
-        text.sample(name, &[("peer", node), ("address", address), ("group", group)], 1.0);
+        text.sample(&table::PEER_INFO, &[node, address, group], 1.0);
     }
-    let name = "headcount_peer_region_info";
-    text.family(name, MetricKind::Gauge, "The region of the peer.");
+    text.family(&table::PEER_REGION);
     for (peer, [node, address, _]) in &peers {
         let region = label(peer.part("region"));
         if !region.is_empty() {
-            text.sample(name, &[("peer", node), ("address", address), ("region", &region)], 1.0);
+            text.sample(&table::PEER_REGION, &[node, address, &region], 1.0);
         }
     }
-    let name = "headcount_peer_tunnelled";
-    text.family(name, MetricKind::Gauge, "1 if the peer is reached only through another node.");
+    text.family(&table::PEER_TUNNELLED);
     for (peer, [node, address, _]) in &peers {
         let has_relay = !label(peer.part("relay")).is_empty();
-        text.sample(name, &[("peer", node), ("address", address)], u8::from(has_relay).into());
+        text.sample(&table::PEER_TUNNELLED, &[node, address], u8::from(has_relay).into());
     }
-    for metric in PEER_METRICS {
-        text.family(metric.name, metric.kind, metric.help);
+    for row in PEER_ROWS.iter().filter(|row| row.is_copied()) {
+        text.family(row);
         for (peer, [node, address, _]) in &peers {
-            if let Some(number) = metric.number(peer.part(metric.field)) {
-                text.sample(metric.name, &[("peer", node), ("address", address)], number);
+            if let Some(number) = row.number(peer.part(row.field)) {
+                text.sample(row, &[node, address], number);
             }
         }
     }
@@ -56,37 +52,28 @@ fn write_peers(text: &mut Exposition, info: &InfoReport) {
 
 fn write_groups(text: &mut Exposition, info: &InfoReport, own_group: &str) {
     let groups: Vec<_> = info.family("group").map(|(_, it)| (it, label(it.part("name")))).collect();
-    for (name, part, help) in [
-        ("headcount_group_nodes", "nodes", "Members of each group."),
-        ("headcount_group_slots", "slots", "Key slots that each group has."),
-        ("headcount_group_slots_arriving", "arriving", "Key slots that are moving to each group."),
-    ] {
-        text.family(name, MetricKind::Gauge, help);
+    for row in GROUP_ROWS.iter().filter(|row| row.is_copied()) {
+        text.family(row);
         for (value, group) in &groups {
-            if let Some(number) = value.part(part).and_then(InfoValue::number) {
-                text.sample(name, &[("group", group)], number);
+            if let Some(number) = row.number(value.part(row.field)) {
+                text.sample(row, &[group], number);
             }
         }
     }
-    let name = "headcount_group_nodes_reachable";
-    text.family(
-        name,
-        MetricKind::Gauge,
-        "Members of each group that this node reaches, itself too.",
-    );
+    text.family(&table::GROUP_REACHABLE);
     for (_, group) in &groups {
         let is_reached_member = |(_, peer): &(&str, &InfoValue)| {
             let is_set = |it| matches!(peer.part(it), Some(InfoValue::Flag { is_set: true, .. }));
             label(peer.part("group")) == *group && is_set("link") && is_set("health")
         };
         let reached = info.family("peer").filter(is_reached_member).count();
-        text.sample(name, &[("group", group)], (reached + usize::from(group == own_group)) as f64);
+        let reached = reached + usize::from(group == own_group);
+        text.sample(&table::GROUP_REACHABLE, &[group], reached as f64);
     }
-    let name = "headcount_group_data_lost";
-    text.family(name, MetricKind::Gauge, "1 when the group has started again without its data.");
+    text.family(&table::GROUP_DATA_LOST);
     let Some(InfoValue::List(lost)) = info.get("data_lost_in") else { return };
     for (_, group) in &groups {
-        text.sample(name, &[("group", group)], u8::from(lost.contains(group)).into());
+        text.sample(&table::GROUP_DATA_LOST, &[group], u8::from(lost.contains(group)).into());
     }
 }
 

@@ -2,7 +2,8 @@
 //! usual there, and the problems.
 
 mod cluster;
-mod table;
+pub(crate) mod row;
+pub(crate) mod table;
 mod text;
 
 use super::access::{Credentials, Login};
@@ -27,7 +28,6 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use table::{MetricKind, TABLE};
 use text::Exposition;
 
 /// The buckets of LATENCY HISTOGRAM that are shown, from a microsecond to a second. They are the
@@ -88,9 +88,8 @@ fn collect(app: &App, client: &mut LocalClient) -> Result<String, Failure> {
     cluster::write(&mut text, &info);
     write_commands(&mut text, &info, &histograms);
     if let Some(expires_s) = app.node.tls.expiry().map(|expiry| expiry.at_s) {
-        let name = "headcount_tls_certificate_expiry_timestamp_seconds";
-        text.family(name, MetricKind::Gauge, "When the first of the TLS certificates expires.");
-        text.sample(name, &[], expires_s as f64);
+        text.family(&table::CERTIFICATE_EXPIRY);
+        text.sample(&table::CERTIFICATE_EXPIRY, &[], expires_s as f64);
     }
     Ok(text.finish())
 }
@@ -98,29 +97,23 @@ fn collect(app: &App, client: &mut LocalClient) -> Result<String, Failure> {
 /// Begins a response with the metrics that need no command.
 fn identity_and_problems(node: &Node) -> Exposition {
     let mut text = Exposition::default();
-    text.family("headcount_build_info", MetricKind::Gauge, "Version of the server.");
-    text.sample("headcount_build_info", &[("version", env!("CARGO_PKG_VERSION"))], 1.0);
-    let name = "headcount_node_info";
-    text.family(name, MetricKind::Gauge, "The id, the address and the group of this node.");
+    text.family(&table::BUILD_INFO);
+    text.sample(&table::BUILD_INFO, &[env!("CARGO_PKG_VERSION")], 1.0);
+    text.family(&table::NODE_INFO);
     if let Some(own) = node.cluster.as_ref().map(|cluster| cluster.status_without_keys()) {
         let id = format!("{:08x}", own.node);
-        text.sample(
-            name,
-            &[("node_id", &id), ("address", &own.address), ("group", &own.group)],
-            1.0,
-        );
+        text.sample(&table::NODE_INFO, &[&id, &own.address, &own.group], 1.0);
     }
-    let (name, problems) = ("headcount_problem", node.health.problems());
-    let help = "Severity of each kind of problem: 0 absent, 1 hint, 2 warning, 3 critical.";
-    text.family(name, MetricKind::Gauge, help);
+    let problems = node.health.problems();
+    text.family(&table::PROBLEM);
     for kind in PROBLEM_KINDS {
-        let severity = match problems.severity_of(kind) {
+        let severity = match problems.severity_of(kind.name) {
             None => 0.0,
             Some(Severity::Hint) => 1.0,
             Some(Severity::Warning) => 2.0,
             Some(Severity::Critical) => 3.0,
         };
-        text.sample(name, &[("kind", kind)], severity);
+        text.sample(&table::PROBLEM, &[kind.name], severity);
     }
     text
 }
@@ -133,25 +126,22 @@ fn label(value: Option<&InfoValue>) -> String {
 /// Writes the metrics whose fields INFO has. The table lists metrics of the same name together.
 fn write_table(text: &mut Exposition, info: &InfoReport) {
     let mut last = "";
-    for metric in TABLE {
-        let Some(number) = metric.number(info.get(metric.field)) else { continue };
-        if metric.name != last {
-            text.family(metric.name, metric.kind, metric.help);
-            last = metric.name;
+    for row in table::SECTIONS.iter().flat_map(|(_, rows)| *rows).filter(|row| row.is_copied()) {
+        let Some(number) = row.number(info.get(row.field)) else { continue };
+        if row.metric != last {
+            text.family(row);
+            last = row.metric;
         }
-        text.sample(metric.name, metric.labels, number);
+        text.sample(row, &[row.label_value], number);
     }
 }
 
 fn write_databases(text: &mut Exposition, info: &InfoReport) {
-    for (name, field, help) in [
-        ("headcount_keys", "keys", "Keys in each database."),
-        ("headcount_keys_expiring", "expires", "Keys with a deadline in each database."),
-    ] {
-        text.family(name, MetricKind::Gauge, help);
+    for (row, field) in [(&table::KEYS, "keys"), (&table::KEYS_EXPIRING, "expires")] {
+        text.family(row);
         for (number, database) in info.family("db") {
-            if let Some(value) = database.part(field).and_then(InfoValue::number) {
-                text.sample(name, &[("db", number)], value);
+            if let Some(value) = row.number(database.part(field)) {
+                text.sample(row, &[number], value);
             }
         }
     }
@@ -177,8 +167,7 @@ fn common_buckets(steps: &[(Reply, Reply)]) -> Vec<(f64, i64)> {
 fn write_commands(text: &mut Exposition, info: &InfoReport, histograms: &Reply) {
     let stats: BTreeMap<&str, &InfoValue> = info.family("cmdstat_").collect();
     let number = |command: &str, field: &str| stats.get(command)?.part(field)?.number();
-    let name = "headcount_command_duration_seconds";
-    text.family(name, MetricKind::Histogram, "Time that commands took to execute.");
+    text.family(&table::COMMAND_DURATION);
     let Reply::Map(commands) = histograms else { return };
     for (command, histogram) in commands {
         let (Reply::Bulk(command) | Reply::Simple(command), Reply::Map(parts)) =
@@ -196,20 +185,15 @@ fn write_commands(text: &mut Exposition, info: &InfoReport, histograms: &Reply) 
                 _ => {}
             }
         }
-        text.histogram(name, &[("command", &command)], &buckets, count, sum);
+        text.histogram(&table::COMMAND_DURATION, &[&command], &buckets, count, sum);
     }
-    for (name, field, help) in [
-        (
-            "headcount_command_rejected_total",
-            "rejected_calls",
-            "Calls that were refused before they ran.",
-        ),
-        ("headcount_command_failed_total", "failed_calls", "Calls that returned an error."),
-    ] {
-        text.family(name, MetricKind::Counter, help);
+    for (row, field) in
+        [(&table::COMMAND_REJECTED, "rejected_calls"), (&table::COMMAND_FAILED, "failed_calls")]
+    {
+        text.family(row);
         for command in stats.keys() {
             if let Some(calls) = number(command, field) {
-                text.sample(name, &[("command", command)], calls);
+                text.sample(row, &[command], calls);
             }
         }
     }

@@ -126,10 +126,7 @@ impl Absent<'_> {
                 .docs("operate/nodes.md#how-nodes-find-each-other");
         }
         let address = self.peers.first().map_or("", |peer| &peer.address);
-        problem
-            .advice(advice)
-            .command(probe_command(address))
-            .docs("concepts/failures.md#nodes-that-stop-or-fail")
+        problem.advice(advice).command(probe_command(address))
     }
 }
 
@@ -189,8 +186,7 @@ fn stopped(facts: &Facts, _: &Rises) -> Option<Problem> {
     };
     let problem = Problem::new(Severity::Warning, "peer-stopped", title)
         .effect("The other nodes keep counting. It catches up when it is back.")
-        .advice("Start it again. If it is gone for good, remove it by CLUSTER FORGET.")
-        .docs("operate/nodes.md#add-remove-or-replace-a-node");
+        .advice("Start it again. If it is gone for good, remove it by CLUSTER FORGET.");
     Some(away.complete(facts, problem))
 }
 
@@ -210,13 +206,10 @@ fn replaced(facts: &Facts, _: &Rises) -> Option<Problem> {
             "It has fetched the data of the others. Writes that only it had are missing.".to_owned()
         }
     };
-    let problem = Problem::new(Severity::Warning, "peer-replaced", title)
-        .effect(effect)
-        .advice(
-            "If its old dir still exists, start it with that. Otherwise wait: the old node is \
+    let problem = Problem::new(Severity::Warning, "peer-replaced", title).effect(effect).advice(
+        "If its old dir still exists, start it with that. Otherwise wait: the old node is \
              removed after a minute.",
-        )
-        .docs("concepts/failures.md#nodes-that-stop-or-fail");
+    );
     Some(away.complete(facts, problem))
 }
 
@@ -230,7 +223,6 @@ fn refused(facts: &Facts, _: &Rises) -> Option<Problem> {
         Problem::new(Severity::Critical, "peer-refused", format!("Cannot join with {address}"))
             .effect("This node and that one do not exchange their counts.")
             .advice(format!("The connection fails: {reason}."))
-            .docs("operate/nodes.md#how-nodes-find-each-other")
             .after(RECONNECT_MS),
     )
 }

@@ -18,7 +18,6 @@ const RECENT_MS: u64 = 600_000;
 const NAMESPACE_BYTES: usize = 20;
 /// Number of bytes that are shown of a key without a namespace.
 const SHOWN_BYTES: usize = 4;
-const DOCS: &str = "operate/monitoring.md#conflicts";
 
 fn recent(facts: &Facts) -> impl Iterator<Item = &Conflict> {
     facts.conflicts.iter().filter(|it| facts.now_ms.since(UnixMs::new(it.noticed_ms)) <= RECENT_MS)
@@ -40,7 +39,6 @@ fn without_primary(facts: &Facts, _: &Rises) -> Option<Problem> {
                  upgrade it.",
             )
             .command("CONFIG GET local-prefix")
-            .docs(DOCS)
             .since(UnixMs::new(since_ms)),
     )
 }
@@ -60,7 +58,6 @@ fn two_primaries(facts: &Facts, _: &Rises) -> Option<Problem> {
                 "Look for a partition or failover in the logs, and check that all nodes have the \
                  same prefixes. With primary-quorum yes, only one of the two has answered its client.",
             )
-            .docs(DOCS)
             .since(UnixMs::new(since_ms)),
     )
 }

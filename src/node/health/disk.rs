@@ -16,7 +16,6 @@ const RECENT_MS: u64 = 60_000;
 const STUCK_MS: u64 = 3_000;
 /// Free space that other files may need beside the next snapshot.
 const MARGIN_BYTES: u64 = 64 << 20;
-const DOCS: &str = "operate/persistence.md";
 
 fn show_space(facts: &Facts) -> String {
     format!("df -h {}", facts.config.dir.display())
@@ -31,8 +30,7 @@ fn log(facts: &Facts, _: &Rises) -> Option<Problem> {
                 "Writes get MISCONF errors. Reads work, and nothing that was confirmed is lost.",
             )
             .advice("Free or repair the disk. The node tries again by itself.")
-            .command(show_space(facts))
-            .docs("operate/persistence.md#the-log"),
+            .command(show_space(facts)),
     )
 }
 
@@ -46,7 +44,6 @@ fn stuck(facts: &Facts, _: &Rises) -> Option<Problem> {
             "Send clients to other nodes, and repair the disk. The node then catches up by itself.",
         )
         .command("iostat -x 1 5")
-        .docs("operate/monitoring.md#the-age-of-the-data")
         .after(STUCK_MS);
     (facts.cluster.as_ref()?.waits_for_disk && facts.log_failure.is_none()).then_some(problem)
 }
@@ -69,7 +66,7 @@ fn snapshots(facts: &Facts, _: &Rises) -> Option<Problem> {
         Some(failure) => format!("The disk says: {failure}. Free or repair it, then save."),
         None => "The server's log says why. Free or repair the disk, then save.".to_owned(),
     };
-    Some(problem.advice(advice).command("BGSAVE").docs(DOCS))
+    Some(problem.advice(advice).command("BGSAVE"))
 }
 
 fn space(facts: &Facts, _: &Rises) -> Option<Problem> {
@@ -86,8 +83,7 @@ fn space(facts: &Facts, _: &Rises) -> Option<Problem> {
                 size(needed_bytes)
             ))
             .advice("Free some space, or move dir to a larger disk.")
-            .command(show_space(facts))
-            .docs(DOCS),
+            .command(show_space(facts)),
     )
 }
 
@@ -96,8 +92,7 @@ fn backups_failing(facts: &Facts, _: &Rises) -> Option<Problem> {
     let problem = Problem::new(Severity::Warning, "backup-fails", "The last backup has failed")
         .effect("Nothing is lost yet, but a restore would bring back older data.")
         .advice("The server's log says why. It tries again every minute.")
-        .command(format!("df -h {}", folder.display()))
-        .docs("operate/backups.md#on-a-schedule");
+        .command(format!("df -h {}", folder.display()));
     facts.has_backup_failed.then_some(problem)
 }
 
@@ -114,7 +109,6 @@ fn backups_missing(facts: &Facts, _: &Rises) -> Option<Problem> {
             .effect("A restore would bring back older data than backup-interval promises.")
             .advice("The server's log says why. Meanwhile, write one by hand.")
             .command("headcount dump > counts.hcb")
-            .docs("operate/backups.md#on-a-schedule")
             .since(UnixMs::from_seconds(last_s + interval_s)),
     )
 }
@@ -126,7 +120,6 @@ fn slow(facts: &Facts, rises: &Rises) -> Option<Problem> {
             .effect("Some writes take seconds. Otherwise a crash could lose more than two seconds.")
             .advice("Find out what else uses the disk, or set appendfsync no.")
             .command("iostat -x 1 5")
-            .docs("operate/persistence.md#the-log")
             .since(slow.first_ms),
     )
 }
@@ -137,7 +130,6 @@ fn memory_only(facts: &Facts, _: &Rises) -> Option<Problem> {
         .effect("All keys are lost when the server stops.")
         .advice("If the data matters, save it on disk.")
         .command("CONFIG SET appendonly yes")
-        .docs(DOCS)
         .since(facts.started_ms);
     (!facts.has_disk && !has_peers).then_some(problem)
 }

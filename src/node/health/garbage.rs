@@ -49,7 +49,6 @@ fn held(facts: &Facts, _: &Rises) -> Option<Problem> {
             .advice(match is_away || facts.config.appendonly {
                 true => "Repair the node or its network. If it is gone for good, remove it by CLUSTER FORGET.",
                 false => "Nodes without a log confirm deletions by snapshots. Save more often, or set appendonly yes.",
-            })
-            .docs("operate/memory.md#while-a-node-is-away"),
+            }),
     )
 }

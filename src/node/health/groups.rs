@@ -46,8 +46,7 @@ fn data_lost(facts: &Facts, _: &Rises) -> Option<Problem> {
             "If a former node still has its dir, start it. Otherwise restore a backup from before \
              the loss, which keeps what was counted since:",
         )
-        .command(restore(&groups))
-        .docs("operate/recovery.md#a-group-is-lost");
+        .command(restore(&groups));
     Some(problem.since(*since_ms))
 }
 
@@ -66,8 +65,7 @@ fn group_down(facts: &Facts, _: &Rises) -> Option<Problem> {
             "Start one of {whose} nodes again. If their data is lost, start an empty node with \
              `cluster-group {group}`, and run:"
         ))
-        .command(restore(&groups))
-        .docs("operate/recovery.md#a-group-is-lost");
+        .command(restore(&groups));
     Some(problem.after(RECONNECT_MS))
 }
 
@@ -90,8 +88,7 @@ fn single_copy(facts: &Facts, _: &Rises) -> Option<Problem> {
     let advice: Vec<String> = groups.iter().map(|it| second_copy(status, it.name)).collect();
     let problem = Problem::new(Severity::Warning, "single-copy", title)
         .effect("If that node fails, its keys are unavailable. If its disk fails, they are lost.")
-        .advice(advice.join(" "))
-        .docs("operate/recovery.md#a-node-is-lost");
+        .advice(advice.join(" "));
     Some(problem.after(RECONNECT_MS))
 }
 
@@ -131,8 +128,7 @@ fn pair(facts: &Facts, _: &Rises) -> Option<Problem> {
             "If one of the two fails, the other has no majority. It then counts, reads and \
              updates, but refuses decisions, such as SET NX, pops and scripts.",
         )
-        .advice(format!("Start a third node with `cluster-group {first}`."))
-        .docs("concepts/quorum.md");
+        .advice(format!("Start a third node with `cluster-group {first}`."));
     Some(problem.after(RECONNECT_MS))
 }
 
@@ -143,8 +139,7 @@ fn only_node(facts: &Facts, _: &Rises) -> Option<Problem> {
         .advice(format!(
             "Start another node with `cluster-peer {}` and `cluster-group {}`.",
             status.address, status.group
-        ))
-        .docs("operate/cluster.md");
+        ));
     Some(problem.after(RECONNECT_MS))
 }
 
@@ -158,7 +153,6 @@ fn stalled_move(facts: &Facts, _: &Rises) -> Option<Problem> {
              memory.",
             stall.cause()
         ))
-        .docs("operate/rebalancing.md#a-move-that-waits")
         .after(RECONNECT_MS);
     let status = facts.cluster.as_ref()?;
     let is_source = |group: &GroupStatus<'_>| facts.moves.iter().any(|it| it.from == group.name);

@@ -14,7 +14,6 @@ pub(crate) const CHECKS: &[Check] = &[full, evicting, nearly_full, machine_full]
 /// a moment, because a key has expired.
 const REFUSED_MS: u64 = 15_000;
 const EVICTED_MS: u64 = 60_000;
-const DOCS: &str = "operate/memory.md";
 
 /// Memory that counts towards the limit, and the limit, if there is one.
 fn use_and_limit(facts: &Facts) -> Option<(u64, u64)> {
@@ -42,8 +41,7 @@ fn full(facts: &Facts, rises: &Rises) -> Option<Problem> {
             0 => "Raise maxmemory, delete keys, or choose a maxmemory-policy that evicts some.",
             _ => "Raise maxmemory on each node, or delete keys. Cluster nodes evict nothing.",
         })
-        .command(raise(limit_bytes))
-        .docs(DOCS);
+        .command(raise(limit_bytes));
     Some(match refused {
         Some(refused) => problem.since(refused.first_ms),
         None => problem,
@@ -60,7 +58,6 @@ fn evicting(facts: &Facts, rises: &Rises) -> Option<Problem> {
             .effect(format!("Counts in evicted keys are lost. The policy {policy} chooses them."))
             .advice("Raise maxmemory, unless this node is a cache that may lose keys.")
             .command(raise(limit_bytes))
-            .docs(DOCS)
             .since(evicted.first_ms),
     )
 }
@@ -77,8 +74,7 @@ fn nearly_full(facts: &Facts, rises: &Rises) -> Option<Problem> {
         Problem::new(Severity::Warning, "memory-nearly-full", title)
             .effect("At the limit, commands that need memory are refused.")
             .advice("Raise maxmemory, or delete keys.")
-            .command(raise(limit_bytes))
-            .docs(DOCS),
+            .command(raise(limit_bytes)),
     )
 }
 
@@ -95,8 +91,7 @@ fn machine_full(facts: &Facts, _: &Rises) -> Option<Problem> {
         false => format!("This node uses {resident} of the machine's {total} of memory"),
     };
     let problem = Problem::new(Severity::Critical, "machine-full", title)
-        .effect("If it needs more, the system may kill it.")
-        .docs(DOCS);
+        .effect("If it needs more, the system may kill it.");
     let safe_bytes = total_bytes / 10 * 8;
     // The command must not raise a limit that has proved too high.
     Some(if (1..=safe_bytes).contains(&facts.config.maxmemory_bytes) {

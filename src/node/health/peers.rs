@@ -42,8 +42,7 @@ fn removed(facts: &Facts, _: &Rises) -> Option<Problem> {
     let standoff = facts.cluster.as_ref()?.standoff.as_ref()?;
     let problem = Problem::new(Severity::Critical, "forgotten", standoff.title())
         .effect("What clients write to this node does not reach the cluster.")
-        .advice(standoff.advice())
-        .docs("operate/removed-nodes.md#a-node-that-stays-out");
+        .advice(standoff.advice());
     Some(problem)
 }
 
@@ -65,8 +64,7 @@ fn set_aside(facts: &Facts, _: &Rises) -> Option<Problem> {
         "This node has set its data aside and joined empty: it was removed, or had old data";
     let problem = Problem::new(Severity::Warning, "data-set-aside", title)
         .effect("What only this node had counted is missing from the cluster.")
-        .advice(advice)
-        .docs("operate/removed-nodes.md#read-the-files");
+        .advice(advice);
     Some(problem)
 }
 
@@ -110,9 +108,7 @@ fn peer_problems(facts: &Facts, _: &Rises) -> Option<Problem> {
                 .advice(format!("On {}: {advice}", name(first.peer)))
                 .docs(docs.clone())
         }
-        None => problem
-            .advice("The dashboard there, or GET /problems, says what to do.")
-            .docs("operate/monitoring.md#problems"),
+        None => problem.advice("The dashboard there, or GET /problems, says what to do."),
     })
 }
 
@@ -125,7 +121,6 @@ fn loading_peers(facts: &Facts, _: &Rises) -> Option<Problem> {
     let problem = Problem::new(Severity::Warning, "peer-loading", title)
         .effect(format!("Clients there get LOADING errors.{}", listed(&loading, peers.len())))
         .advice("Wait. `headcount status` on such a node says how far it has come.")
-        .docs("operate/nodes.md#a-node-that-starts")
         .after(RECONNECT_MS);
     (!loading.is_empty()).then_some(problem)
 }
@@ -147,7 +142,6 @@ fn lagging(facts: &Facts, _: &Rises) -> Option<Problem> {
             .effect(format!("Clients there see older counts.{}", listed(&late, peers.len())))
             .advice("Look for a busy CPU, a slow disk or a slow network there.")
             .command("INFO replication")
-            .docs("reference/info.md#peers")
             .since(facts.now_ms.saturating_sub(lag_ms)),
     )
 }
@@ -178,7 +172,6 @@ fn clocks(facts: &Facts, _: &Rises) -> Option<Problem> {
             .effect(format!("{effect}{}", listed(&off, peers.len())))
             .advice("Set the clocks by NTP on all machines.")
             .command("timedatectl")
-            .docs("concepts/failures.md#clocks")
             // Nodes that have just met accept each other's writes once they have compared clocks.
             .after(RECONNECT_MS),
     )
@@ -196,7 +189,6 @@ fn views(facts: &Facts, _: &Rises) -> Option<Problem> {
     .effect("Counts are right, but deleted keys keep taking memory.")
     .advice("Compare the members that each node knows, and remove those that are gone.")
     .command("CLUSTER NODES")
-    .docs("concepts/failures.md#nodes-that-stop-or-fail")
     .after(AGREEMENT_MS);
     (disagrees && !is_known).then_some(problem)
 }
@@ -220,7 +212,6 @@ fn no_quorum(facts: &Facts, rises: &Rises) -> Option<Problem> {
         .effect("Commands on these keys get NOQUORUM errors. All other keys work.")
         .advice("See which voters are missing, and start them.")
         .command("CLUSTER VOTER LIST")
-        .docs("operate/voters.md#change-the-voters")
         .after(RECONNECT_MS);
     Some(match failed {
         Some(failed) => problem.since(failed.first_ms),
@@ -243,7 +234,6 @@ fn missing_voters(facts: &Facts, _: &Rises) -> Option<Problem> {
         .effect("Commands on these keys get NOQUORUM errors until all voters have met once.")
         .advice(format!("Start these voters: {missing}."))
         .command("INFO linearizable")
-        .docs("operate/voters.md#set-them-up")
         .after(RECONNECT_MS),
     )
 }
@@ -273,8 +263,7 @@ fn voter_log(facts: &Facts, _: &Rises) -> Option<Problem> {
     )
     .effect("If a majority of the voters fails, linearizable keys are unavailable.")
     .advice("Free or repair the disk, then restart this node.")
-    .command(format!("df -h {}", facts.config.dir.display()))
-    .docs("operate/voters.md#a-damaged-log");
+    .command(format!("df -h {}", facts.config.dir.display()));
     has_failed.then_some(problem)
 }
 
@@ -288,7 +277,6 @@ fn foreign_voters(facts: &Facts, _: &Rises) -> Option<Problem> {
     .effect("The two nodes cannot serve these keys together.")
     .advice("Give all nodes the same linearizable-prefix and linearizable-voters.")
     .command("CONFIG GET linearizable-*")
-    .docs("operate/voters.md#set-them-up")
     .after(RECONNECT_MS);
     Some(problem)
 }

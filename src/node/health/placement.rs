@@ -16,8 +16,6 @@ use std::collections::BTreeSet;
 
 pub(crate) const CHECKS: &[Check] = &[confined_groups, confined_majorities, missing_regions];
 
-const DOCS: &str = "operate/regions.md#layout";
-
 fn known_regions(facts: &Facts) -> BTreeSet<&str> {
     facts.members().map(|member| member.region).filter(|region| !region.is_empty()).collect()
 }
@@ -58,8 +56,7 @@ fn confined_groups(facts: &Facts, _: &Rises) -> Option<Problem> {
             "If that region is lost or cut off, the other regions cannot use these keys. Until \
              then, each of their commands on them crosses to that region.",
         )
-        .advice(format!("Start a node with `cluster-group {group}` in each other region."))
-        .docs(DOCS);
+        .advice(format!("Start a node with `cluster-group {group}` in each other region."));
     Some(problem.after(RECONNECT_MS))
 }
 
@@ -139,8 +136,7 @@ fn confined_majorities(facts: &Facts, _: &Rises) -> Option<Problem> {
             "Some keys would be unavailable in all regions: {}.",
             weaknesses.join("; ")
         ))
-        .advice(advice)
-        .docs(DOCS);
+        .advice(advice);
     (!weaknesses.is_empty()).then_some(problem.after(RECONNECT_MS))
 }
 
@@ -158,8 +154,7 @@ fn missing_regions(facts: &Facts, _: &Rises) -> Option<Problem> {
         )
         .advice(format!(
             "Set cluster-region on {names}. Upgrade a node first if it lacks that directive."
-        ))
-        .docs(DOCS);
+        ));
     (!names.is_empty()).then_some(problem.after(RECONNECT_MS))
 }
 

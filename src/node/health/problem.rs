@@ -1,26 +1,9 @@
 //! A problem: what has happened, what it means, and what to do.
 
+use super::kinds::PROBLEM_KINDS;
 use headcount_base::UnixMs;
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
-
-/// The kinds of problems that a node can report. Each has a sample in `/metrics`, and tests ask for
-/// its alert and its row in the manual.
-#[rustfmt::skip]
-pub const PROBLEM_KINDS: &[&str] = &[
-    "backup-fails", "backup-old", "busy-script", "certificate", "clients-nearly-refused",
-    "clients-refused", "clocks-differ", "conflicts", "data-lost", "data-partial",
-    "data-set-aside",
-    "disk-nearly-full", "disk-slow", "disk-stuck", "events-unread", "events-wait", "evicting",
-    "forgotten", "garbage-held", "group-down", "link-down", "link-one-way", "loading", "log-fails",
-    "group-in-one-region", "group-of-two", "link-tunnelled", "majority-in-one-region", "region-missing",
-    "machine-full", "memory-full", "memory-nearly-full", "memory-only", "move-stalled", "no-quorum",
-    "only-node", "peer-away", "peer-lags", "peer-loading", "peer-refused", "peer-replaced",
-    "peer-silent", "peer-stopped", "peer-troubled", "prefix-doubtful", "primary-conflicts",
-    "primary-no-quorum", "recording-full", "settings-differ", "single-copy", "snapshot-fails",
-    "tokens-full", "tokens-nearly-full", "view-mismatch",
-    "users-differ", "views-differ", "voter-log-fails", "voters-differ", "voters-missing",
-];
 
 /// How serious a problem is, the worst last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -61,8 +44,10 @@ pub struct Problem {
 }
 
 impl Problem {
-    /// Creates a problem that begins when it is first noticed.
+    /// Creates a problem that begins when it is first noticed. [`PROBLEM_KINDS`] has its `kind`.
     pub fn new(severity: Severity, kind: &'static str, title: impl Into<String>) -> Problem {
+        let row = PROBLEM_KINDS.iter().find(|row| row.name == kind);
+        debug_assert!(row.is_some_and(|row| row.severities.contains(&severity)), "{kind}");
         Problem {
             kind: kind.into(),
             severity,
@@ -70,7 +55,7 @@ impl Problem {
             effect: String::new(),
             advice: String::new(),
             command: None,
-            docs: "".into(),
+            docs: row.map_or("", |row| row.docs).into(),
             since_ms: UnixMs::NEVER,
             is_own: false,
             patience_ms: 0,
@@ -95,7 +80,7 @@ impl Problem {
         self
     }
 
-    /// Sets the page of the documentation.
+    /// Names another section of the manual than the usual one of the problem's kind.
     #[must_use]
     pub fn docs(mut self, docs: impl Into<Cow<'static, str>>) -> Problem {
         self.docs = docs.into();

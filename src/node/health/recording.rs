@@ -14,7 +14,6 @@ pub(crate) const CHECKS: &[Check] = &[full, waiting, unread];
 const WAIT_MS: u64 = 10_000;
 /// Time for which lost events and increments are reported.
 const RECENT_MS: u64 = 600_000;
-const DOCS: &str = "operate/monitoring.md#events-and-history";
 
 fn full(facts: &Facts, _: &Rises) -> Option<Problem> {
     let limit_bytes = facts.config.recording_limit_bytes();
@@ -59,7 +58,7 @@ fn full(facts: &Facts, _: &Rises) -> Option<Problem> {
             "Narrow events-prefix and history-prefix, shorten their retention, or raise \
              recording-max-memory, which is at most half of maxmemory.",
         );
-    Some(problem.docs(DOCS))
+    Some(problem)
 }
 
 fn waiting(facts: &Facts, _: &Rises) -> Option<Problem> {
@@ -68,7 +67,6 @@ fn waiting(facts: &Facts, _: &Rises) -> Option<Problem> {
         Problem::new(Severity::Warning, "events-wait", format!("Events wait: {reason}"))
             .effect("Joins and leaves are late, short visits get none, and peaks may have a gap.")
             .advice("Remove the cause. The events then catch up by themselves.")
-            .docs(DOCS)
             .since(facts.now_ms.saturating_sub(*waited_ms)),
     )
 }
@@ -86,5 +84,5 @@ fn unread(facts: &Facts, _: &Rises) -> Option<Problem> {
             "Find the consumer group by XINFO GROUPS. Start its worker, and have it read the members \
              again, or remove the group by XGROUP DESTROY.",
         );
-    (facts.now_ms.since(UnixMs::new(*at_ms)) <= RECENT_MS).then(|| problem.docs(DOCS))
+    (facts.now_ms.since(UnixMs::new(*at_ms)) <= RECENT_MS).then(|| problem)
 }

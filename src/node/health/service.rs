@@ -37,7 +37,6 @@ fn loading(facts: &Facts, _: &Rises) -> Option<Problem> {
     let problem = Problem::new(Severity::Critical, "loading", title)
         .effect("Clients get LOADING errors until it has finished. Other nodes serve them.")
         .advice(advice)
-        .docs("operate/nodes.md#a-node-that-starts")
         .since(facts.started_ms);
     facts.is_loading.then_some(problem)
 }
@@ -46,8 +45,7 @@ fn partial(facts: &Facts, _: &Rises) -> Option<Problem> {
     let title = "This node serves clients with only a part of the data";
     let problem = Problem::new(Severity::Critical, "data-partial", title)
         .effect("It lost contact while it was catching up. Keys may be missing or out of date.")
-        .advice("Bring another node of its group back. This one then fetches the rest by itself.")
-        .docs("operate/nodes.md#a-node-that-starts");
+        .advice("Bring another node of its group back. This one then fetches the rest by itself.");
     (facts.cluster.as_ref()?.is_partial && !facts.is_loading).then_some(problem)
 }
 
@@ -55,8 +53,7 @@ fn isolated(facts: &Facts, _: &Rises) -> Option<Problem> {
     let title = "This new node has not reached its cluster yet";
     let problem = Problem::new(Severity::Critical, "data-partial", title)
         .effect("It lacks the keys of the other nodes, so it does not report that it is ready.")
-        .advice("Start the other nodes, or check cluster-peer and the network.")
-        .docs("operate/nodes.md#a-node-that-starts");
+        .advice("Start the other nodes, or check cluster-peer and the network.");
     (facts.is_isolated && !facts.is_loading).then_some(problem)
 }
 
@@ -85,8 +82,7 @@ fn no_majority(facts: &Facts, _: &Rises) -> Option<Problem> {
     let problem = problem
         .effect(effect)
         .advice("Start the other nodes of the group, or repair the network between them. If they are \
-             lost for good, run CLUSTER FAILOVER TAKEOVER on a node of this group, and remove them.")
-        .docs("concepts/quorum.md");
+             lost for good, run CLUSTER FAILOVER TAKEOVER on a node of this group, and remove them.");
     Some(problem)
 }
 
@@ -98,7 +94,6 @@ fn busy_script(facts: &Facts, _: &Rises) -> Option<Problem> {
             .effect("Other clients get BUSY errors.")
             .advice("End the script. If it has written already, only SHUTDOWN NOSAVE ends it.")
             .command(command)
-            .docs("reference/commands.md#script-kill")
             .since(facts.now_ms.saturating_sub(time.as_millis() as u64)),
     )
 }
@@ -120,7 +115,7 @@ fn clients_refused(facts: &Facts, rises: &Rises) -> Option<Problem> {
         return None;
     };
     let advice = "Find out who has so many connections (CLIENT LIST), or allow more.";
-    Some(problem.advice(advice).command(command).docs("operate/service.md#maximum-sizes"))
+    Some(problem.advice(advice).command(command))
 }
 
 fn certificate(facts: &Facts, _: &Rises) -> Option<Problem> {
@@ -155,7 +150,6 @@ fn certificate(facts: &Facts, _: &Rises) -> Option<Problem> {
     Some(
         problem
             .advice(format!("It is {}. {advice}", expiry.name))
-            .command(format!("CONFIG SET tls-cert-file {}", file.unwrap_or_default()))
-            .docs("operate/tls.md#renew-certificates"),
+            .command(format!("CONFIG SET tls-cert-file {}", file.unwrap_or_default())),
     )
 }

@@ -18,7 +18,6 @@ pub(crate) const CHECKS: &[Check] = &[directives, users, doubtful_prefixes, clus
 const AGREEMENT_MS: u64 = 3_000;
 /// Time for which the requests of a cluster client are reported as a problem.
 const RECENT_MS: u64 = 600_000;
-const DOCS: &str = "operate/monitoring.md#nodes-that-disagree";
 
 /// The values that a health report leaves out. Reports of 0.5.0 leave out `primary-quorum no`.
 static UNREPORTED: LazyLock<Vec<(&str, String)>> = LazyLock::new(|| {
@@ -111,7 +110,6 @@ fn directives(facts: &Facts, _: &Rises) -> Option<Problem> {
             .effect(format!("What clients get depends on their node. {}", sentences.join(" ")))
             .advice("Set one value on all nodes, and in their configuration.")
             .command(format!("CLUSTER EACH CONFIG SET {}", arguments.join(" ")))
-            .docs(DOCS)
             .after(AGREEMENT_MS),
     )
 }
@@ -133,7 +131,6 @@ fn users(facts: &Facts, _: &Rises) -> Option<Problem> {
         ))
         .advice("Compare ACL LIST. Set these users again, and make the nodes' files agree.")
         .command("ACL SETUSER <user> reset <rules>")
-        .docs(DOCS)
         .after(AGREEMENT_MS);
     (!differing.is_empty()).then_some(problem)
 }
@@ -170,8 +167,7 @@ fn doubtful_prefixes(facts: &Facts, _: &Rises) -> Option<Problem> {
     let problem = Problem::new(Severity::Hint, "prefix-doubtful", title)
         .effect("It selects only the keys that begin with exactly these characters.")
         .advice("Unless that is meant, name the beginnings of the keys instead, such as room:")
-        .command("CONFIG GET *-prefix")
-        .docs("reference/configuration.md#mistakes-in-lists");
+        .command("CONFIG GET *-prefix");
     Some(problem)
 }
 
@@ -185,7 +181,6 @@ fn cluster_clients(facts: &Facts, rises: &Rises) -> Option<Problem> {
              cluster client adds up the replies of the nodes, and so gets too much.",
         )
         .advice("If the clients are cluster clients, set cluster-enabled yes on all nodes.")
-        .docs("reference/cluster-clients.md")
         .since(sums.first_ms);
     facts.config.has_single_server_view().then_some(problem)
 }

@@ -14,7 +14,6 @@ pub(crate) const CHECKS: &[Check] = &[tokens];
 const NEARLY_FULL_PERCENT: u64 = 80;
 /// There is a warning this long before growing tokens reach the limit.
 const NOTICE_MS: u64 = 6 * 3_600_000;
-const DOCS: &str = "reference/once.md#room-for-tokens";
 
 fn tokens(facts: &Facts, _: &Rises) -> Option<Problem> {
     let TokenStatistics { tokens, bytes, .. } = facts.tokens;
@@ -45,5 +44,5 @@ fn tokens(facts: &Facts, _: &Rises) -> Option<Problem> {
         "Raise {directive}. Or keep tokens for a shorter time, by ONCE with RETENTION or by \
          once-retention: that applies to new tokens only."
     );
-    Some(problem.effect(effect).advice(advice).docs(DOCS))
+    Some(problem.effect(effect).advice(advice))
 }

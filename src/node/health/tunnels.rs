@@ -74,8 +74,7 @@ fn tunnelled(facts: &Facts, _: &Rises) -> Option<Problem> {
              within 30 seconds. This tests the link on {}:",
             from.name()
         ))
-        .command(probe_command(to.address))
-        .docs("operate/regions.md#a-broken-link");
+        .command(probe_command(to.address));
     Some(problem.after(RECONNECT_MS))
 }
 

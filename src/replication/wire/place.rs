@@ -1,4 +1,4 @@
-//! Where a node runs (docs/design/regions.md).
+//! Where a node runs (`src/replication/peers/regions.rs`).
 
 use headcount_config::Config;
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! The packets of `single-server-view` (docs/design/view.md), which the engine does not see.
+//! The packets of `single-server-view` (`src/node/single_server`), which the engine does not see.
 
 use super::packet_body::PlainBody;
 use headcount_base::UnixMs;

@@ -1,4 +1,4 @@
-//! Describes a tunnel (docs/design/regions.md).
+//! Describes a tunnel (`src/peer/tunnels.rs`).
 
 use super::handshake::TunnelRequest;
 use headcount_base::NodeId;

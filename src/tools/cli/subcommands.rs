@@ -37,10 +37,10 @@ headcount [/path/to/redis.conf] [--directive value …] [-]
     term_width = 100
 )]
 pub(super) enum Subcommand {
-    /// Run three nodes on this machine, with some traffic; keys stop them or cut them off
+    /// Run three nodes on this machine, with some traffic
     #[command(after_help = "\
-The keys 1, 2 and 3 kill or start a node. The keys a, b and c cut it off or reconnect it, and p \
-pauses the traffic. The key q or Ctrl-C ends the demo, and removes all its data.
+Press 1, 2 or 3 to kill or start a node. Press a, b or c to cut a node off or reconnect it, and p \
+to pause the traffic. Press q or Ctrl-C to end the demo, which removes all its data.
 
 Examples:
   headcount demo
@@ -50,7 +50,7 @@ Examples:
         /// ports are free
         #[arg(long, value_parser = values::port_or_zero)]
         port: Option<u16>,
-        /// The first of three ports for the dashboard, likewise. The default is 8080
+        /// The first of three ports for the dashboard, or 0 for free ones. The default is 8080
         #[arg(long, value_name = "PORT", value_parser = values::port_or_zero)]
         http_port: Option<u16>,
         /// Start with the traffic paused, and so without any keys
@@ -136,8 +136,8 @@ Examples:
         /// Copy Headcount's data and changes to Redis instead
         #[arg(long, conflicts_with_all = ["again", "dir", "memory"])]
         back: bool,
-        /// With --back: also copy members with expiry times that Redis cannot hold. They stay there
-        /// for ever once this subcommand has ended
+        /// With --back: also copy members with expiry times that Redis cannot hold. Once follow has
+        /// ended, these members never expire in Redis
         #[arg(long, requires = "back")]
         accept_loss: bool,
         #[command(flatten)]
@@ -205,8 +205,8 @@ Examples:
         /// Overwrite existing keys with those of the backup, instead of merging
         #[arg(long)]
         new: bool,
-        /// Merge as into nodes that have started empty since the backup, although the cluster does
-        /// not know that. On nodes that have had the keys, it undoes deletions and can count twice
+        /// Use this if the nodes have started empty since the backup, but do not report data-lost.
+        /// On nodes that have kept their data, it undoes deletions and can count twice
         #[arg(long)]
         lost: bool,
         /// Restore only the keys of this group. May be repeated
@@ -426,8 +426,9 @@ type PlannedNodes = Vec<PlannedNode>;
 
 #[derive(Args)]
 pub(super) struct ScaleArgs {
-    /// Before nodes stop, `prepare` drains the groups that go away, and has the nodes hand over as
-    /// for `leave`. Afterwards, `finish` removes those that were down, and gives new groups slots
+    /// Run `prepare` before nodes stop: it moves the keys out of groups that go away, and takes the
+    /// departing nodes out. Run `finish` afterwards: it removes departing nodes that were down,
+    /// and gives key slots to new groups
     phase: ScalePhaseName,
     /// For prepare: the nodes that run now, as GROUP=HOST:CLUSTER-PORT, with commas
     #[arg(long, value_name = "NODES", value_parser = values::nodes)]

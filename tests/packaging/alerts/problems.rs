@@ -1,9 +1,9 @@
-//! Each kind of problem fires one alert: the one that docs/reference/metrics.md names.
+//! Each kind of problem fires one alert: the one that docs/reference/problems.md names.
 
 use super::{ExtraSeries, State, case, check};
 use crate::ROOT;
 use headcount_needs::needs;
-use headcount_node::health::PROBLEM_KINDS;
+use headcount_node::health::{PROBLEM_KINDS, ProblemKind};
 
 impl State {
     fn with(
@@ -56,15 +56,15 @@ fn cause_of(kind: &str) -> State {
     }
 }
 
-/// Returns the alert that the reference names for a warning of this kind, as [`case`] takes it.
-fn documented_alert(page: &str, kind: &str) -> Option<String> {
+/// Returns an alert as [`case`] takes it, with the severity and the scope that the reference names
+/// for a problem that is a warning.
+fn documented_alert(page: &str, alert: &str) -> Option<String> {
     page.lines().find_map(|row| {
         let cells = Vec::from_iter(row.split('|').map(str::trim));
-        let [_, name, severity, fires, _, _, kinds, _] = cells[..] else { return None };
+        let [_, name, severity, scope, ..] = cells[..] else { return None };
         let severity = if severity == "critical" { severity } else { "warning" };
-        let group = if fires.starts_with("once") { "" } else { " main" };
-        let alert = format!("{} {severity}{group}", name.trim_matches('`'));
-        kinds.contains(&format!("`{kind}`")).then_some(alert)
+        let group = if scope == "cluster" { "" } else { " main" };
+        (name == format!("`{alert}`")).then(|| format!("{alert} {severity}{group}"))
     })
 }
 
@@ -72,9 +72,9 @@ fn documented_alert(page: &str, kind: &str) -> Option<String> {
 #[test]
 fn every_kind_of_problem_fires_its_alert() {
     let page =
-        std::fs::read_to_string(format!("{ROOT}/docs/reference/metrics.md")).expect("a page");
-    let cases = PROBLEM_KINDS.iter().map(|kind| {
-        let alert = documented_alert(&page, kind).unwrap_or_else(|| panic!("{kind} has no alert"));
+        std::fs::read_to_string(format!("{ROOT}/docs/reference/problems.md")).expect("a page");
+    let cases = PROBLEM_KINDS.iter().map(|ProblemKind { name: kind, alert, .. }| {
+        let alert = documented_alert(&page, alert).unwrap_or_else(|| panic!("{kind} has no alert"));
         case(kind, &cause_of(kind).with_problem(0, kind, "2"), &[&alert])
     });
     check(&cases.collect::<Vec<_>>());
@@ -85,7 +85,7 @@ fn every_kind_of_problem_fires_its_alert() {
 fn an_alert_has_the_worst_severity_of_a_lasting_problem() {
     let with = |kind, severity| State::default().with_problem(0, kind, severity);
     let absent =
-        PROBLEM_KINDS.iter().fold(State::default(), |it, kind| it.with_problem(0, kind, "0"));
+        PROBLEM_KINDS.iter().fold(State::default(), |it, kind| it.with_problem(0, kind.name, "0"));
     let on_two_nodes = with("garbage-held", "2").with_problem(3, "garbage-held", "3");
     let in_two_metrics = with("memory-full", "3").with(0, "headcount_writes_refused", "", "1");
     check(&[

@@ -38,8 +38,6 @@ const FORMS: &[(&str, &str)] = &[
 /// Reads that show what happens in the background. They are repeated until it has happened.
 const POLLED: &[&str] = &["CLUSTER GETSLOTMIGRATIONS", "CLUSTER VOTER LIST", "COUNTER.INFO", "TS."];
 
-const LINK: &str = "[Replies and an example](";
-
 #[test]
 fn commands_of_our_own_have_replies_and_an_example() {
     let (commands, own) = (read("commands.md"), own_commands());
@@ -57,7 +55,7 @@ fn commands_of_our_own_have_replies_and_an_example() {
 #[test]
 fn examples_run_as_printed() {
     let commands = read("commands.md");
-    let pages: BTreeSet<&str> = links(&commands).map(|(page, _)| page).collect();
+    let pages: BTreeSet<&str> = links(&commands).map(|link| link.page).collect();
     assert!(pages.contains("cluster-commands.md"), "{pages:?}");
     for page in pages {
         type_page(page);
@@ -75,8 +73,8 @@ fn own_commands() -> Vec<String> {
 
 /// Follows the link of a command in commands.md. The error says what is missing.
 fn check_documented(commands: &str, name: &str, word: &str) -> Result<(), &'static str> {
-    let entry = section(commands, |title| title == name).ok_or("an entry in commands.md")?;
-    let (page, target) = links(&entry).next().ok_or("a row in reference_links.rs")?;
+    let link = links(commands).find(|link| link.command == name);
+    let Link { page, target, .. } = link.ok_or("a row in reference_links.rs")?;
     let text = section(&read(page), |title| anchor(title) == target).ok_or("its section")?;
     if !text.contains("\n**Reply:** ") {
         return Err("a paragraph that begins with **Reply:**");
@@ -118,9 +116,20 @@ fn steps(text: &str) -> impl Iterator<Item = Step> + use<> {
     session::sessions(text).into_iter().flat_map(|session| session.steps)
 }
 
-/// Returns the page and the anchor of each link to examples.
-fn links(text: &str) -> impl Iterator<Item = (&str, &str)> {
-    text.split(LINK).skip(1).filter_map(|rest| rest.split(')').next()?.split_once('#'))
+/// A link from a command in commands.md to its examples.
+struct Link<'t> {
+    command: &'t str,
+    page: &'t str,
+    target: &'t str,
+}
+
+fn links(commands: &str) -> impl Iterator<Item = Link<'_>> {
+    let lists = commands.lines().filter(|line| line.starts_with("- **"));
+    lists.flat_map(|list| list.split('[').skip(1)).filter_map(|link| {
+        let (command, rest) = link.split_once("](")?;
+        let (page, target) = rest.split(')').next()?.split_once('#')?;
+        Some(Link { command, page, target })
+    })
 }
 
 /// Returns the lines between the first heading whose title is wanted and the next heading.

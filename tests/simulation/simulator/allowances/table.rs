@@ -69,7 +69,7 @@ const BITMAPS: &str = "reference/merge-rules.md#bitmaps-and-hyperloglogs";
 const DEADLINES: &str = "reference/merge-rules.md#deadlines-and-removals";
 const FAILURES: &str = "concepts/guarantees.md#under-each-fault";
 const RETRIES: &str = "reference/once.md#retries-on-another-node";
-const SEVERAL_KEYS: &str = "concepts/failures.md#writes-to-several-keys";
+const SEVERAL_KEYS: &str = "concepts/guarantees.md#writes-to-several-keys";
 const UNKNOWN: &str = "design/oracle.md#what-the-oracle-does-not-know";
 
 // The numbers are the fields of `Budget`: without faults, with faults, per mille. Allowances that
@@ -103,7 +103,7 @@ allowances! {
     /// A join or leave is announced twice (for each episode).
     RepeatedEvent: Inherent, "concepts/events.md#what-is-promised", [0, 3, 450];
     /// After a clock has jumped, a write is stamped ahead of all clocks (once in a run).
-    StampAhead: Inherent, "concepts/failures.md#clocks", [0, 1, 50];
+    StampAhead: Inherent, "concepts/guarantees.md#a-clock-is-wrong", [0, 1, 50];
     /// An element ends with a key whose deadline had passed, but had not reached its writer.
     MissedDeadline: Deadlines, DEADLINES, [1, 3, 60];
     /// A write is lost or late although a later one of its node has arrived.
@@ -119,7 +119,7 @@ allowances! {
     /// A consumer group skips an entry whose trimming was lost.
     LostTrim: Streams, FAILURES, [0, 1, 10];
     /// A node that may have the only copy of its keys stays out until emptied (once in a run).
-    StaysOut: Removal, "operate/removed-nodes.md#a-node-that-stays-out", [0, 1, 50];
+    StaysOut: Removal, "operate/nodes.md#a-node-that-stays-out", [0, 1, 50];
 
     /// An acknowledged write could be missing or late unnoticed (for each write).
     Open: Oracle, UNKNOWN, [30, 180, 100];
