@@ -24,7 +24,7 @@ function __fish_headcount_using_subcommand
     contains -- $cmd[1] $argv
 end
 
-complete -c headcount -n "__fish_headcount_needs_command" -f -a "demo" -d 'Run three nodes on this machine, with some traffic; keys stop them or cut them off'
+complete -c headcount -n "__fish_headcount_needs_command" -f -a "demo" -d 'Run three nodes on this machine, with some traffic'
 complete -c headcount -n "__fish_headcount_needs_command" -f -a "status" -d 'Show the whole cluster: its problems and what to do, its groups, nodes and moves'
 complete -c headcount -n "__fish_headcount_needs_command" -f -a "ping" -d 'Check that a running server serves clients and can write to its disk'
 complete -c headcount -n "__fish_headcount_needs_command" -f -a "import" -d 'Copy an RDB or append-only file of Redis or Valkey to a running server'
@@ -42,7 +42,7 @@ complete -c headcount -n "__fish_headcount_needs_command" -f -a "container" -d '
 complete -c headcount -n "__fish_headcount_needs_command" -f -a "healthcheck" -d 'Check the server of a container, without its password: the health check of the image'
 complete -c headcount -n "__fish_headcount_needs_command" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
 complete -c headcount -n "__fish_headcount_using_subcommand demo" -l port -d 'The first of three client ports, or 0 for free ones. The default is 6379, if these ports are free' -r
-complete -c headcount -n "__fish_headcount_using_subcommand demo" -l http-port -d 'The first of three ports for the dashboard, likewise. The default is 8080' -r
+complete -c headcount -n "__fish_headcount_using_subcommand demo" -l http-port -d 'The first of three ports for the dashboard, or 0 for free ones. The default is 8080' -r
 complete -c headcount -n "__fish_headcount_using_subcommand demo" -l no-traffic -d 'Start with the traffic paused, and so without any keys'
 complete -c headcount -n "__fish_headcount_using_subcommand status" -s h -l host -d 'The host. The default is 127.0.0.1' -r -f -a "(__fish_print_hostnames)"
 complete -c headcount -n "__fish_headcount_using_subcommand status" -s p -l port -d 'The client port. The default is 6379' -r
@@ -110,7 +110,7 @@ complete -c headcount -n "__fish_headcount_using_subcommand follow" -l key -d 'T
 complete -c headcount -n "__fish_headcount_using_subcommand follow" -l sni -d 'The name in the server\'s certificate, if it is not the host' -r
 complete -c headcount -n "__fish_headcount_using_subcommand follow" -l again -d 'Copy everything again. This replaces what clients of Headcount have written to these keys'
 complete -c headcount -n "__fish_headcount_using_subcommand follow" -l back -d 'Copy Headcount\'s data and changes to Redis instead'
-complete -c headcount -n "__fish_headcount_using_subcommand follow" -l accept-loss -d 'With --back: also copy members with expiry times that Redis cannot hold. They stay there for ever once this subcommand has ended'
+complete -c headcount -n "__fish_headcount_using_subcommand follow" -l accept-loss -d 'With --back: also copy members with expiry times that Redis cannot hold. Once follow has ended, these members never expire in Redis'
 complete -c headcount -n "__fish_headcount_using_subcommand follow" -l source-insecure -d 'Do not verify Redis\'s certificate'
 complete -c headcount -n "__fish_headcount_using_subcommand follow" -l tls -d 'Connect by TLS'
 complete -c headcount -n "__fish_headcount_using_subcommand follow" -l insecure -d 'Do not verify the server\'s certificate'
@@ -175,7 +175,7 @@ complete -c headcount -n "__fish_headcount_using_subcommand restore" -l cert -d 
 complete -c headcount -n "__fish_headcount_using_subcommand restore" -l key -d 'The private key of that certificate' -r -F
 complete -c headcount -n "__fish_headcount_using_subcommand restore" -l sni -d 'The name in the server\'s certificate, if it is not the host' -r
 complete -c headcount -n "__fish_headcount_using_subcommand restore" -l new -d 'Overwrite existing keys with those of the backup, instead of merging'
-complete -c headcount -n "__fish_headcount_using_subcommand restore" -l lost -d 'Merge as into nodes that have started empty since the backup, although the cluster does not know that. On nodes that have had the keys, it undoes deletions and can count twice'
+complete -c headcount -n "__fish_headcount_using_subcommand restore" -l lost -d 'Use this if the nodes have started empty since the backup, but do not report data-lost. On nodes that have kept their data, it undoes deletions and can count twice'
 complete -c headcount -n "__fish_headcount_using_subcommand restore" -l tls -d 'Connect by TLS'
 complete -c headcount -n "__fish_headcount_using_subcommand restore" -l insecure -d 'Do not verify the server\'s certificate'
 complete -c headcount -n "__fish_headcount_using_subcommand rebalance" -l weight -d 'Give the group this many shares of the key slots. Other groups have one share' -r
@@ -222,7 +222,7 @@ complete -c headcount -n "__fish_headcount_using_subcommand scale" -l key -d 'Th
 complete -c headcount -n "__fish_headcount_using_subcommand scale" -l sni -d 'The name in the server\'s certificate, if it is not the host' -r
 complete -c headcount -n "__fish_headcount_using_subcommand scale" -l tls -d 'Connect by TLS'
 complete -c headcount -n "__fish_headcount_using_subcommand scale" -l insecure -d 'Do not verify the server\'s certificate'
-complete -c headcount -n "__fish_headcount_using_subcommand help; and not __fish_seen_subcommand_from demo status ping import follow compare export dump restore rebalance leave scale check repair container healthcheck help" -f -a "demo" -d 'Run three nodes on this machine, with some traffic; keys stop them or cut them off'
+complete -c headcount -n "__fish_headcount_using_subcommand help; and not __fish_seen_subcommand_from demo status ping import follow compare export dump restore rebalance leave scale check repair container healthcheck help" -f -a "demo" -d 'Run three nodes on this machine, with some traffic'
 complete -c headcount -n "__fish_headcount_using_subcommand help; and not __fish_seen_subcommand_from demo status ping import follow compare export dump restore rebalance leave scale check repair container healthcheck help" -f -a "status" -d 'Show the whole cluster: its problems and what to do, its groups, nodes and moves'
 complete -c headcount -n "__fish_headcount_using_subcommand help; and not __fish_seen_subcommand_from demo status ping import follow compare export dump restore rebalance leave scale check repair container healthcheck help" -f -a "ping" -d 'Check that a running server serves clients and can write to its disk'
 complete -c headcount -n "__fish_headcount_using_subcommand help; and not __fish_seen_subcommand_from demo status ping import follow compare export dump restore rebalance leave scale check repair container healthcheck help" -f -a "import" -d 'Copy an RDB or append-only file of Redis or Valkey to a running server'

@@ -45,8 +45,8 @@ const MAY_COUNT_TWICE: &str = "a node was removed since the backup, so a merge m
     --new` overwrites the keys. If their group has lost its data since, see docs/operate/recovery.md#a-group-is-lost";
 const CLOCK_AHEAD: &str = "they are dated after the server's clock, so they would win over later writes. If that clock is \
     right, `headcount restore --new` writes all keys as new ones";
-const CANNOT_MERGE: &str = "the server has no log and no peers, so it cannot merge a backup; `headcount restore \
-    --new` writes the keys as new ones";
+const CANNOT_MERGE: &str = "the server keeps nothing on disk and has no peers, so it cannot merge a backup; \
+    `headcount restore --new` writes the keys as new ones";
 
 /// Runs `headcount restore`. Progress goes to standard error, the summary to standard output.
 ///

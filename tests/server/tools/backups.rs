@@ -124,7 +124,7 @@ fn a_server_without_log_and_peers_accepts_only_restore_new() {
     assert!(!refused.status.success());
     assert!(
         output_text(&refused)
-            .contains("Not restored: 3,006 keys: the server has no log and no peers"),
+            .contains("Not restored: 3,006 keys: the server keeps nothing on disk"),
         "{}",
         output_text(&refused)
     );
