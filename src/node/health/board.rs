@@ -270,6 +270,8 @@ mod tests {
         state.update(&facts(UnixMs::new(2_000), 1));
         state.update(&facts(UnixMs::new(30_000), 1));
         assert_eq!(kinds(&state), [("clients-refused", 2_000)]);
+        let title = &state.problems.list[0].title;
+        assert!(!title.contains("all "), "most connections are free again: {title}");
         state.update(&facts(UnixMs::new(70_000), 1));
         assert_eq!(kinds(&state), []);
     }

@@ -22,9 +22,10 @@ fn use_and_limit(facts: &Facts) -> Option<(u64, u64)> {
     (limit_bytes > 0).then_some((used_bytes, limit_bytes))
 }
 
-/// The command that raises the limit by half, in full megabytes.
-fn raise(limit_bytes: u64) -> String {
-    format!("CONFIG SET maxmemory {}mb", (limit_bytes.saturating_mul(3) >> 21).max(1))
+/// The command that sets the limit to 1.5 times the larger of both sizes, in full megabytes.
+fn raise(used_bytes: u64, limit_bytes: u64) -> String {
+    let bytes = used_bytes.max(limit_bytes);
+    format!("CONFIG SET maxmemory {}mb", (bytes.saturating_mul(3) >> 21).max(1))
 }
 
 fn full(facts: &Facts, rises: &Rises) -> Option<Problem> {
@@ -41,7 +42,7 @@ fn full(facts: &Facts, rises: &Rises) -> Option<Problem> {
             0 => "Raise maxmemory, delete keys, or choose a maxmemory-policy that evicts some.",
             _ => "Raise maxmemory on each node, or delete keys. Cluster nodes evict nothing.",
         })
-        .command(raise(limit_bytes));
+        .command(raise(used_bytes, limit_bytes));
     Some(match refused {
         Some(refused) => problem.since(refused.first_ms),
         None => problem,
@@ -49,7 +50,7 @@ fn full(facts: &Facts, rises: &Rises) -> Option<Problem> {
 }
 
 fn evicting(facts: &Facts, rises: &Rises) -> Option<Problem> {
-    let (_, limit_bytes) = use_and_limit(facts)?;
+    let (used_bytes, limit_bytes) = use_and_limit(facts)?;
     let evicted = rises.recent(Event::Eviction, EVICTED_MS, facts.now_ms)?;
     let title = format!("Keys are evicted: memory is full ({})", size(limit_bytes));
     let policy = facts.policy().name();
@@ -57,7 +58,7 @@ fn evicting(facts: &Facts, rises: &Rises) -> Option<Problem> {
         Problem::new(Severity::Warning, "evicting", title)
             .effect(format!("Counts in evicted keys are lost. The policy {policy} chooses them."))
             .advice("Raise maxmemory, unless this node is a cache that may lose keys.")
-            .command(raise(limit_bytes))
+            .command(raise(used_bytes, limit_bytes))
             .since(evicted.first_ms),
     )
 }
@@ -74,7 +75,7 @@ fn nearly_full(facts: &Facts, rises: &Rises) -> Option<Problem> {
         Problem::new(Severity::Warning, "memory-nearly-full", title)
             .effect("At the limit, commands that need memory are refused.")
             .advice("Raise maxmemory, or delete keys.")
-            .command(raise(limit_bytes)),
+            .command(raise(used_bytes, limit_bytes)),
     )
 }
 
@@ -130,6 +131,14 @@ mod tests {
         assert_eq!(found(101, 100, NoEviction, 0), "memory-full");
         assert_eq!(found(101, 100, AllkeysLru, 0), "", "a moment later there is room");
         assert_eq!(found(101, 100, AllkeysLru, 7000), "memory-full", "cluster nodes evict nothing");
+    }
+
+    #[test]
+    fn the_advised_limit_has_room_for_what_is_used() {
+        let config = Config { maxmemory_bytes: 10 << 20, ..Config::default() };
+        let facts = Facts { config: config.into(), used_bytes: 20 << 20, ..Facts::healthy() };
+        let problem = full(&facts, &Rises::default()).expect("memory is full");
+        assert_eq!(problem.command.as_deref(), Some("CONFIG SET maxmemory 30mb"));
     }
 
     #[test]

@@ -103,9 +103,10 @@ fn clients_refused(facts: &Facts, rises: &Rises) -> Option<Problem> {
     let command = format!("CONFIG SET maxclients {}", most.saturating_mul(2));
     let refused = rises.recent(Event::RefusedClient, RECENT_MS, facts.now_ms);
     let problem = if let Some(refused) = refused {
-        let title = format!("Clients are refused: all {most} connections are taken");
+        let title =
+            format!("Clients were refused; {} of {most} connections are taken now", facts.clients);
         Problem::new(Severity::Critical, "clients-refused", title)
-            .effect("New clients get an error; those that are connected work.")
+            .effect("While all are taken, new clients get an error. Connected clients work.")
             .since(refused.first_ms)
     } else if facts.clients * 10 >= most * 9 {
         let title = format!("{} of {most} connections are taken", facts.clients);
