@@ -205,7 +205,7 @@ A node that has been silent for cluster-node-timeout never counts.",
             "node-forget-after",
             AtRunTime,
             number!(node_forget_after_s, Plain, 0..=INT_MAX),
-            "Seconds of absence after which a node is removed from the cluster; 0 for never, and otherwise at least 60.
+            "Seconds of absence after which a node is removed from the cluster; 0 for never. Values from 1 to 59 act as 60.
 Removal is final: writes that only the removed node has are lost.
 If all nodes of a group are absent, only CLUSTER FORGET removes them.",
         ),

@@ -71,7 +71,7 @@ A later retry executes the command again.",
             "once-tokens-max",
             AtRunTime,
             number!(once.tokens_max, Plain, 0..=LONG_MAX),
-            "Maximum number of ONCE tokens that are kept.
+            "Maximum number of ONCE tokens that are kept; with 0, every new token is refused.
 At the limit, new tokens are refused. A user who has stored less than half of this number on the
 node is exempt. Each node counts the tokens separately, ten
 times a second, so the limit can be exceeded slightly.",

@@ -14,7 +14,7 @@ const REASONS: usize = 50;
 
 pub(crate) const DELETED: &str = "deleted since the backup, which a merge respects; `headcount restore --new` writes them \
     again, and overwrites all other keys of the backup. If the data was lost instead, \
-    see --lost in docs/operate/recovery.md#a-group-is-lost";
+    see docs/operate/recovery.md#when-to-add---lost";
 
 /// Counts of what happened to the keys of a backup.
 #[derive(Debug, Default)]
