@@ -1,4 +1,9 @@
 //! The node's hybrid logical clock, and the check of its wall clock against those of other nodes.
+//!
+//! A wall clock that is within `cluster-clock-warning` of the median is used as it is. The node
+//! that sets a deadline and the node that checks it can both be off by that much. Even if most
+//! clocks are right, a key can therefore expire early or late by twice that setting, plus the
+//! difference between the right clocks.
 
 use super::Stamp;
 use std::sync::atomic::{AtomicU64, Ordering};

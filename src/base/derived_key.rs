@@ -8,6 +8,9 @@
 //! | `x`, without a hash tag | `{x}` |
 //! | `{x}:7`, with a hash tag | `{x}:7` |
 //! | `{x}`, only a hash tag | `hc:{x}`, which is free because keys below `hc:` are never recorded |
+//!
+//! Keys that share a hash tag do not share a stream of events. Applications would have to rename
+//! their keys for that, and permissions could not tell the events of these keys apart.
 
 use crate::hash_tag;
 use smallvec::SmallVec;

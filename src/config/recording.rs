@@ -1,4 +1,7 @@
 //! The settings of events and history: which keys are recorded, and for how long.
+//!
+//! These are settings of the node, and are not stored in the recorded keys, because a set
+//! disappears with its last member.
 
 use super::kind::CustomSyntax;
 use super::prefixes::{Prefixes, prefixes};

@@ -4,6 +4,8 @@
 //! The voter's identity is drawn at random when the log is created, and is stored nowhere else. A
 //! node that has lost its log is therefore a new voter, and cannot vote as if it remembered its
 //! promises.
+//!
+//! Opening the log writes to it, so a voter does not start while its disk is full.
 
 mod inspect;
 

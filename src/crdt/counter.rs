@@ -1,4 +1,7 @@
 //! Strings and counters: a base register, and each replica's increments on top of it.
+//!
+//! DEL resets the base that its node has seen, and writes no new base. An empty base with a new tag
+//! would win over a concurrent SET that the DEL has never seen.
 
 mod live_parts;
 mod overlays;

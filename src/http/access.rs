@@ -6,6 +6,8 @@
 //! sees one origin, but the request's `Host` is a name that this server does not have. Such a page
 //! knows no password, and its browser adds only those that were typed for the page's own origin. So
 //! requests that need a password may use any name.
+//!
+//! HTTPS clients log in by password only. `tls-auth-clients-user` does not apply to them.
 
 use super::error::Failure;
 use super::metrics;

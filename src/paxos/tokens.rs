@@ -1,4 +1,7 @@
 //! Idempotency tokens, which a register stores so that retries run only once (rule 11).
+//!
+//! No timer removes expired tokens. Their memory is freed by the next operation on the key that has
+//! a token, or when the key's tombstone is collected.
 
 use super::operation::{OperationError, Reply};
 use super::register::STAMP_AHEAD_MAX_MS;

@@ -16,6 +16,9 @@
 //! decisions. A request that uses local keys on the primary is *mixed*. The client's node sends it
 //! when the primary has confirmed that node's writes, and the primary answers when that node has
 //! confirmed the writes of the request.
+//!
+//! It would not be enough to run an update on the client's node and wait for the peers. A SET would
+//! escape another client's WATCH, and two DELs of a one-time token would both reply 1.
 
 use headcount_base::{NodeId, is_planted};
 

@@ -1,4 +1,7 @@
 //! Formats numbers like C's `printf`, which Lua and its libraries use.
+//!
+//! The sign of a NaN is printed, and depends on the CPU: `tostring(0/0)` is `-nan` on x86-64 and
+//! `nan` on arm64.
 
 /// Formats a number like `%.{precision}g`.
 pub(crate) fn general(value: f64, precision: usize) -> String {

@@ -1,4 +1,7 @@
 //! CLUSTER EACH: changes the configuration or the users of all nodes.
+//!
+//! Every node, the client's own included, gets a CONFIG command over a forwarding link. So no node
+//! counts the client as local for `enable-protected-configs`.
 
 use super::{ADMINISTRATION, BASE, cluster};
 use crate::request::refusal::{Refusal, resolve};

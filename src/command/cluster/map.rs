@@ -1,5 +1,10 @@
 //! CLUSTER SLOTS and CLUSTER SHARDS, which client libraries use to locate keys. Each group of nodes
 //! is a shard; `cluster_members.rs` explains which of them is shown as its primary.
+//!
+//! Every node of a cluster answers CLUSTER SLOTS, even without `cluster-enabled`, so rueidis and
+//! valkey-go become cluster clients. StackExchange.Redis does so too unless `CONFIG GET databases`
+//! returns more than 1, which fails for a user without `@admin`. That library then uses only
+//! database 0, and refuses commands on keys of several slots.
 
 use super::{ALWAYS, BASE, gets_tls_ports, long_id, status};
 use crate::shared::cluster_members::{ClusterMember, ClusterShard, MemberState, shards};

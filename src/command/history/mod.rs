@@ -1,4 +1,7 @@
 //! The commands that read the history of a key, in the syntax of Redis's time series.
+//!
+//! The rest of `TS.*` is left out on purpose: its labels, rules and duplicate policies would make a
+//! second product.
 
 mod grid;
 mod points;

@@ -1,4 +1,7 @@
 //! WAIT and WAITAOF.
+//!
+//! With REGIONS, the node that has executed the writes counts the regions other than its own. For
+//! forwarded writes, the client's own region can therefore be among them.
 
 use crate::registry::called;
 use crate::table::{Command, Flags, Route};

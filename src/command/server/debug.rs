@@ -1,5 +1,8 @@
 //! DEBUG: commands for tests and inspection. As in Redis, DEBUG is a single command whose words are
 //! not registered as subcommands.
+//!
+//! SET-ACTIVE-EXPIRE 0 stops only the expiry timer. A node with a `cluster-port` still removes
+//! expired keys, because each GC cycle ends with a sweep.
 
 use super::config::{is_local, rewrite};
 use super::{ADMINISTRATION, BASE};

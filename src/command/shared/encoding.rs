@@ -1,5 +1,8 @@
 //! The encodings that OBJECT ENCODING reports. They are those that Redis would choose for the
 //! value, and do not depend on how this server stores it.
+//!
+//! The encoding of a list depends only on what the list holds now. In Redis, a list that has shrunk
+//! remains a quicklist for a while.
 
 use headcount_base::number::parse_i64;
 use headcount_config::Config;

@@ -5,6 +5,9 @@
 //! move to a group that has been scanned. So the signature depends on the process and on the owners
 //! of the slots, and a scan whose signature no longer fits starts again. SCAN may return a key
 //! twice, but must miss none.
+//!
+//! A scan may never end while its client alternates between the two sides of a partition, because
+//! each side answers from another process, and starts the scan again.
 
 use headcount_base::hash::hash_name;
 use headcount_replication::SlotMap;

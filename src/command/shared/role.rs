@@ -1,5 +1,8 @@
 //! The role that INFO, ROLE and HELLO report. Every node is a master without replicas, unless
 //! `report-replica-role` is set.
+//!
+//! Peers are not listed as replicas by default, because client libraries would then try to read
+//! from them.
 
 use super::cluster_members::of_peer;
 use headcount_node::{Node, reported_primary};

@@ -1,4 +1,8 @@
 //! XADD.
+//!
+//! Of two entries with one id, the later write remains. Nodes of a cluster never generate the same
+//! id, so this affects only explicit ids, and ids that two nodes without a `cluster-port` generated
+//! in the same millisecond before they joined.
 
 use super::ids::NewId;
 use super::notify;

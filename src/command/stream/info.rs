@@ -1,4 +1,11 @@
 //! XINFO.
+//!
+//! Once the nodes have noticed concurrent writes to a stream, `lag` is the number of entries that
+//! are left to deliver, and ENTRIESREAD has no effect on it. `entries-added` includes an entry that
+//! IDMP has removed again, and all entries of a node whose XADD has survived a DEL.
+//!
+//! Unlike Redis 8.6 and 8.8, XINFO STREAM has the fields on idempotency tokens only once tokens are
+//! used or configured, and `nacked-count` only while entries are given back.
 
 use super::group::no_such_group;
 use super::reply::{reply_entries, reply_entry, reply_id};

@@ -1,4 +1,12 @@
 //! XSETID.
+//!
+//! XSETID accepts an id below that of a deleted entry, as Redis 7.0 does, because the commands of
+//! that version are replayed when its data is imported.
+//!
+//! If XSETID changes `entries-added` or lowers an id, one ledger replaces those of all nodes.
+//! `entries-added` and `lag` can then stay too high or too low if another node writes to the stream
+//! at the same time, or if nodes later write concurrently while they delete the entries from before
+//! the XSETID.
 
 use super::ids::parse_id;
 use super::notify;

@@ -2,6 +2,10 @@
 //!
 //! The latest command that has set or cleared the deadline decides. An *offer*, the dot of a
 //! command that has not found the member, gives it a deadline or extends one.
+//!
+//! An offer does not store the condition of its command. So an offer that was made with NX or LT
+//! can extend the deadline of the member that it reaches. A command with XX or GT leaves no offer,
+//! because its condition fails for a member without a deadline.
 
 use super::dots::{Dot, DotState};
 use super::expiry::Expiry;

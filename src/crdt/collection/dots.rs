@@ -4,6 +4,10 @@
 //! as additions, or they would undo a concurrent SREM. So a node writes them in a separate dot, as
 //! another replica ([`Replica::for_deadlines`]). Such a dot decides the deadline if it is the
 //! latest one, but it does not keep the member alive.
+//!
+//! SEXPIRE could instead write the dot that SADD writes, with a dead dot beside it that tells the
+//! two commands apart. But that dead dot would have to name the last SADD too, and dropping such
+//! dots after each heartbeat would take a pass over the whole set.
 
 use super::Expiry;
 use headcount_base::{Replica, Stamp, Tag};

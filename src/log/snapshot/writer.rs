@@ -1,4 +1,7 @@
 //! Writes a snapshot. The file gets its final name only after it was synced and read back.
+//!
+//! If the file were renamed before the sync, a crash could leave an empty snapshot, after the
+//! segments that it replaces have been removed.
 
 use super::block::{Block, BlockOrFooter};
 use super::footer::{Footer, SnapshotTotals};

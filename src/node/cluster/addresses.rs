@@ -7,6 +7,10 @@
 //! Behind NAT or a proxy, a source may lead nowhere, or to another node. So it is not used once the
 //! name has led to the same process elsewhere. Forwarding links and keepalives cannot tell which
 //! node answers, and use only a source that a replication connection has *confirmed*.
+//!
+//! Sources are recorded only if the cluster has a `cluster-secret`. Two nodes that change their IP
+//! addresses at the same time know no current source of each other, and still wait for the name
+//! servers.
 
 use headcount_base::NodeId;
 use headcount_replication::{BootId, ConnectionId, Greeting};

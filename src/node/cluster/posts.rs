@@ -1,5 +1,9 @@
 //! Published messages on their way to the other nodes. Delivery is best effort: each peer receives
 //! a message at most once.
+//!
+//! `pubsub_dropped_for_peers` does not count every loss. It leaves out keyspace events and messages
+//! that were already on a link when it broke. Under `single-server-view`, it also leaves out
+//! messages for disconnected nodes.
 
 use headcount_replication::Post;
 use parking_lot::Mutex;

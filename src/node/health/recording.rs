@@ -84,5 +84,5 @@ fn unread(facts: &Facts, _: &Rises) -> Option<Problem> {
             "Find the consumer group by XINFO GROUPS. Start its worker, and have it read the members \
              again, or remove the group by XGROUP DESTROY.",
         );
-    (facts.now_ms.since(UnixMs::new(*at_ms)) <= RECENT_MS).then(|| problem)
+    (facts.now_ms.since(UnixMs::new(*at_ms)) <= RECENT_MS).then_some(problem)
 }

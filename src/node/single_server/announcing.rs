@@ -1,5 +1,8 @@
 //! Tells peers of this node's subscriptions, scripts and tracking clients, and applies what they
 //! tell.
+//!
+//! Changes of the script cache have no order across nodes. A script that is loaded during a SCRIPT
+//! FLUSH on another node may therefore remain on some nodes.
 
 use super::Receipts;
 use super::missed::ChannelSet;

@@ -14,6 +14,10 @@
 //! The promise is stored as a configuration with the number 0, and takes effect with the number 1.
 //! The price is that a voter which is lost in between is waited for forever. All voters then have
 //! to start without their logs, which loses nothing, because nothing was written yet.
+//!
+//! If all voters that a configuration file names have lost their disks, they found a cluster of
+//! their own, which the other nodes ignore. That is why `linearizable-voters` has to be updated
+//! after a change of the voters.
 
 use crate::NodeId;
 use crate::configuration::{Configuration, VoterSet};

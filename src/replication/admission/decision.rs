@@ -1,4 +1,9 @@
 //! What a node does when a member has given a verdict on its data.
+//!
+//! A refused node gives up its keys only to a judge of its own group that has its oldest origin.
+//! Otherwise an empty node, or a node of another group, could wipe the only copy. A removed node
+//! does not hand over the writes that the members lack. It could not tell them from deleted writes
+//! without a record of every earlier count and of every deletion.
 
 use super::{Admission, STANDOFF_MS};
 use crate::caller::Now;

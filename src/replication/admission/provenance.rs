@@ -1,4 +1,8 @@
 //! What a node stores about its data, to judge peers and to be judged by them.
+//!
+//! An old copy of a directory is recognised by the stored confirmation, too. The boots that the
+//! members have met would not be enough: after a stop of all nodes, no member would notice the
+//! copy.
 
 use crate::members::MembershipView;
 use crate::versions::VersionReports;

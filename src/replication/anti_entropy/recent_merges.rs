@@ -10,6 +10,10 @@
 //! `Ties` ahead of the answer name these keys, and the receiver forwards only them together (see
 //! `atomic_writes`). A node that may have lost track of a command sends no ties. The receiver
 //! then has to take the whole answer for one command.
+//!
+//! If every answer counted as one command, a single write would forward everything that its node
+//! has pulled, and each receiver would do so again. The nodes would fall behind, lose their
+//! connections, and pull even more.
 
 use crate::wire::batch::DbKey;
 use crate::wire::{VersionVector, vector};

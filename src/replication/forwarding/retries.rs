@@ -14,6 +14,10 @@
 //! - A blocked request on keys that are not local is dispatched again. Under `single-server-view`
 //!   that holds only for XREAD with explicit ids, which cannot miss anything.
 //! - Anything else ends with `UNKNOWN`.
+//!
+//! A blocked request whose channel has broken is dispatched again as it was sent. Its timeout
+//! therefore starts again, and `$` is resolved again, so XREAD can miss the entries that were added
+//! in between.
 
 use headcount_base::MonoMs;
 

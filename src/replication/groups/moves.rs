@@ -12,6 +12,9 @@
 //! Members report their [`MoveProgress`] in version reports. A node that sees that all have
 //! exchanged writes the next phase into the slot map. So no member is more than one step behind,
 //! and every step has the consent of all. Any change of the view restarts the step.
+//!
+//! Redis and Valkey pause the writes to a slot while it changes hands. That design needs a single
+//! writer for each slot, whereas here every node of a group writes.
 
 mod waits;
 

@@ -9,6 +9,10 @@
 //!
 //! The disk may also have been replaced by an older copy, so the members are asked before a node
 //! writes in a closed epoch: see [`EpochProposal`](super::EpochProposal).
+//!
+//! A node without a `cluster-port` continues in its epoch, which was never open. A member that is
+//! started without its `cluster-port` takes a fresh epoch first, because it cannot ask the other
+//! members whether its directory is an old copy.
 
 use headcount_base::Stamp;
 use serde::{Deserialize, Serialize};

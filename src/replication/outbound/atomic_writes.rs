@@ -13,6 +13,9 @@
 //!
 //! The ties count how often a state has been forwarded, and a node discards it once it can have
 //! passed every node that keeps it.
+//!
+//! Without the count of hops, nodes would send a tied state back and forth for as long as
+//! confirmations lag.
 
 use crate::wire::batch::DbKey;
 use crate::wire::{Tied, VersionVector, vector};

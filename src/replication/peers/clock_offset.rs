@@ -1,5 +1,9 @@
 //! Measures how far a peer's wall clock is from this node's, by round trips as in NTP (RFC 5905,
 //! section 8).
+//!
+//! A peer's last offset is still relied on for ten minutes after the peer has fallen silent. If
+//! that peer's clock is set right meanwhile, the clock counts as wrong until the peer is heard
+//! again.
 
 use crate::caller::Now;
 use crate::wire::message::Ack;

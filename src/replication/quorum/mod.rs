@@ -20,6 +20,10 @@
 //!
 //! Only a serving primary can overrule late writes. By Q2, whatever is new to it was not
 //! acknowledged. By Q4, it has stopped serving before it merges a write of its own successor.
+//!
+//! A deposed primary's batches cannot be dropped, because they also have its counts and its writes
+//! to local keys, which were acknowledged. Removing that node from the cluster instead would cost a
+//! full transfer for each failover.
 
 mod barrier;
 mod follower;

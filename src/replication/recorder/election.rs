@@ -4,6 +4,9 @@
 //! A node is *fit* if it is connected to a majority of its group whose clocks agree with its own. A
 //! node whose clock was ahead comes last until that time is reached, because it may have removed
 //! members too early.
+//!
+//! If no other node is fit, a node whose clock was ahead becomes the recorder all the same. It then
+//! announces leaves for the members that it has removed too early.
 
 use super::facts::{GroupPeer, RecorderEffect, RecorderFacts};
 use crate::wire::{Fitness, RecorderMessage};

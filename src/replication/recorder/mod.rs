@@ -14,6 +14,9 @@
 //!
 //! Paxos for each event would need voters and a log, and workers would still see repeats. A
 //! majority of the whole cluster would not help, because other groups have none of the heartbeats.
+//!
+//! A comparison does not show in which order members have joined or left. The events of different
+//! members that one poll announces can therefore be in any order.
 
 mod audit;
 mod auditor;

@@ -9,6 +9,10 @@
 //! A busy node reads nothing, so `TCP_USER_TIMEOUT` has to outlast the longest stall. The price is
 //! that it takes so long to notice if the network silently drops one connection, while the others
 //! to that node work.
+//!
+//! A process that gets no CPU time sends no keepalives either. Its peers cannot tell it from a
+//! frozen one, so a pause of somewhat less than `cluster-node-timeout` can already cause a
+//! failover.
 
 use headcount_base::MonoMs;
 use parking_lot::Mutex;

@@ -5,6 +5,10 @@
 //! covers the upper bound of a collected GC cycle, the payload reflects all of its deletions and
 //! cannot bring back what they deleted. The payload also carries an upper bound of its own
 //! state, which the merging node adds to its own. docs/design/backup.md has the whole argument.
+//!
+//! A merged payload can raise `may` in batch logs that no node will ever have completely, such as
+//! those of a cluster that was lost. These batch logs have ended, and their gaps are closed like
+//! those of any other batch log that has ended.
 
 use super::merged_backups::MergedBackups;
 use super::survivors::{Loss, Survivors};

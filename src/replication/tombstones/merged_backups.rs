@@ -4,6 +4,12 @@
 //! A state from before a fold is usually recognised by its oldest retired cell. If it lacks that
 //! cell, version vectors decide: a cell is reset if the node of the newer backup held all batches
 //! of the cell's writer.
+//!
+//! A sum does not say which cells it includes, so the older backup has to be merged first. The
+//! other order can count twice what both sides of a partition had counted in a new key, and can
+//! lose increments that never left their node. In either order, `entries-added` and `entries-read`
+//! of a stream can be wrong. If two clusters have created a key in the same millisecond, the sum in
+//! a backup of one can replace the cells in a backup of the other.
 
 use crate::wire::vector::join;
 use crate::wire::{PayloadOrigin, VersionVector};

@@ -3,6 +3,10 @@
 //! The deletions made since the payload were lost with the data, so such a group cannot respect
 //! them. It merges the payload regardless of what was collected. docs/design/backup.md has the
 //! argument.
+//!
+//! A stated loss is believed if no running node of the group was a member at the time of the
+//! payload. That is also true of a healthy group that has replaced all its nodes in turn, or that
+//! was added after the backup. In such a group `--lost` brings back deleted keys and reset counts.
 
 use crate::wire::Payload;
 use headcount_base::{Replica, UnixMs};

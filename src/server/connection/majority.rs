@@ -1,6 +1,9 @@
 //! The two waits of a connection on the primary. Before an update or decision, it waits for the
 //! counts of the other nodes (D1). Before its reply, it waits until a majority and all nodes in
 //! step have what the reply shows (D2). One probe ends both kinds of wait.
+//!
+//! The barrier of SYNCED would also bring the counts of the other nodes, but it needs an answer
+//! from every node of the group. A probe needs only a majority and the followers in step.
 
 use super::{Connection, End, Stop};
 use crate::link::ServedChannel;

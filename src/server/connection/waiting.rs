@@ -2,6 +2,9 @@
 //!
 //! Only the connection of the command waits. While it waits for peers or keys, it keeps reading, so
 //! that it notices a client that disconnects, and buffers the requests that arrive.
+//!
+//! The end of the input counts as a disconnection. A blocked client that closes only its sending
+//! direction therefore gets no reply.
 
 use super::blocked::encode;
 use super::{Connection, End, add};

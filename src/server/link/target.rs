@@ -1,5 +1,10 @@
 //! The end of a link at which requests are executed. Each channel is served like the connection of
 //! a client, by a task of its own.
+//!
+//! The origin checks a client's permissions, and sends the rules of the client's user, so that user
+//! need not exist on the target. The target checks the commands of scripts and transactions, and
+//! blocked requests, against those rules. Such a denial appears in the ACL LOG of the target, and
+//! not in that of the origin.
 
 use super::frame::{
     ChannelTracking, ForwardingContext, KEEPS_POPS, LinkFrame, Permissions, WINDOW_BYTES, kind,

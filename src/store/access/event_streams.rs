@@ -1,4 +1,8 @@
 //! Writes and trims the streams of events: those of keys, feeds and outboxes.
+//!
+//! The field of a member that has left gets its deadline when the leave is written, so a later
+//! change of `events-retention` does not affect that field. If a client adds an entry with an id in
+//! the future, the later events of that stream get higher ids, which no longer tell the time.
 
 use super::members::Missing;
 use super::recorded::{Difference, RecordedKeys, Sides};

@@ -3,6 +3,9 @@
 //! The command only marks the shards. Replication then deletes a few thousand keys in each
 //! tick. A key that is opened or merged before its turn is deleted first, and then left alone.
 //! So commands on keys see all of the flush at once, and no later write is deleted.
+//!
+//! SWAPDB, and SORT with patterns, access keys that they do not name. So they first finish a
+//! running flush in one step, which blocks all clients.
 
 use super::databases::Databases;
 use crate::key::KeyRef;

@@ -1,4 +1,8 @@
 //! Finds and changes the keys that have state of retired writers (docs/design/folding.md).
+//!
+//! The folding node tells no client of a fold. Its peers merge the fold like any other change, so
+//! there it counts as a write for WATCH and client-side caching. A fold resets cells, so it also
+//! counts as a deletion for `RESTORE … MERGE`, which then refuses the backups of other clusters.
 
 use super::CollectionId;
 use super::entry_cursor::EntryCursor;

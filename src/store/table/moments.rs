@@ -7,6 +7,9 @@
 //!
 //! The shards refer to a moment weakly. A backup that is given up frees its copies at once, and a
 //! shard frees its bits at its next change.
+//!
+//! The copy is made under the shard's lock. So the first write to a very large unread key waits for
+//! that copy, and a flush waits for the copies of all unread keys.
 
 use super::shard::Shard;
 use crate::key::KeyRef;

@@ -2,6 +2,9 @@
 //!
 //! INCR holds its shard shared, so it only adds to a sum here. A history is in the shard of its
 //! counter, and a drain writes the sums first. So one batch has an increment and its buckets (H1).
+//!
+//! TS.RANGE and backups include the pending sums. Ordinary commands on the hash `hc:history:{key}`
+//! do not, so they can lack the increments of the last second.
 
 use super::recording::Recording;
 use super::shard::Shard;

@@ -2,6 +2,10 @@
 //!
 //! History can grow with every name that a visitor types, so it never takes the last quarter of the
 //! limit while events are recorded. Events compare only their own memory with what history leaves.
+//!
+//! Each node measures these keys every ten seconds, and estimates only its own writes in between.
+//! The limit can therefore be exceeded by what other nodes write in that time, and freed memory
+//! counts only from the next measurement.
 
 /// What the memory limit still allows, the most last.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]

@@ -3,6 +3,8 @@
 //! histories and the retention under which they were trimmed.
 //!
 //! The set is in the database of tokens, so all groups and backups have it.
+//!
+//! A horizon cannot be stored in each history, because a history disappears with its last day.
 
 use crate::forms::Entry;
 use std::sync::atomic::AtomicU64;

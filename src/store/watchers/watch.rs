@@ -4,6 +4,9 @@
 //! changes only with the shard held exclusively. Every change that users see also happens with the
 //! shard held, and consults the table afterwards: commands, merges of peers' states, expiry,
 //! eviction and flushes.
+//!
+//! A merge counts as a change if it changes the key's replicated state. Another node's write can
+//! therefore make EXEC return nil even if it leaves the visible value as it was.
 
 use super::blocked::Waiter;
 use crate::key::KeyRef;

@@ -1,5 +1,9 @@
 //! The writes that `headcount follow` could not apply, counted by reason, and whether others
 //! still wait. Both decide its exit code.
+//!
+//! The counts are not exact across a restart. They are saved before the checkpoint moves, so the
+//! last writes may be counted twice. A write that Headcount refuses inside a transaction is counted
+//! only from the reply, and is missed if `follow` is killed or disconnected just then.
 
 use super::error::FollowError;
 use crate::remote::grouped;

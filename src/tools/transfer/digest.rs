@@ -1,4 +1,9 @@
 //! Digests of keys, by which two servers are compared.
+//!
+//! A digest leaves out the deadlines of members. Of a stream it covers only the entries, the last
+//! ids and the pending entries with their consumers. So a comparison misses differences in delivery
+//! counts, idle times, consumers without pending entries, idempotency tokens and the settings of
+//! XCFGSET.
 
 use super::value_reader::{read_command, value_of_reply};
 use crate::remote::{CommandBatch, CommandRunner, RemoteError, receive, unexpected};

@@ -1,5 +1,9 @@
 //! Finds commands whose result depends on an order that Redis does not specify. Running such a
 //! command again may give other data than it has given in Redis.
+//!
+//! Two such cases are not found here, and only `headcount compare` shows them:
+//! `SORT … BY … ALPHA STORE` with equal weights, and an XADD or XTRIM of Redis 8.8 with ACKED or
+//! DELREF. Redis can get another result for these too when it replays its own file.
 
 use crate::remote::ask;
 use headcount_base::number::parse_u64;

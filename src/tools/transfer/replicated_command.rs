@@ -3,6 +3,10 @@
 //! Such a command is not always one that a client may send, so some are translated. And the copy
 //! lacks the keys of types that Headcount does not have. Redis forwards only what has succeeded,
 //! so a command that fails here has done something there, which the caller has to report.
+//!
+//! The copy does not know the deadline of a key that it lacks. If `SET … KEEPTTL` replaces such a
+//! key, the string has no deadline. The copy also lacks the zero bytes that a BITFIELD adds
+//! although all its writes fail, as a replica of Redis does.
 
 use super::absolute_expiry::with_absolute_deadline;
 use super::open_order;

@@ -3,6 +3,9 @@
 //! The record of a token is in a hidden database (docs/design/once.md), written while the command's
 //! keys are held. So it reaches peers and disk together with the command's effects, expires by a
 //! deadline, and is replicated and garbage-collected like every key.
+//!
+//! While a group is getting slots, its nodes can have a record before the command's effects,
+//! because all groups keep the tokens, and the keys arrive only with the move.
 
 mod counted;
 mod linearizable;

@@ -1,4 +1,7 @@
 //! Reads whole keys of Headcount, with their deadlines, to write them to Redis.
+//!
+//! A stream is read by DUMP, in the layout of Redis 7.0. So Redis does not get the idempotency
+//! tokens of XADD.
 
 use crate::remote::{CommandBatch, CommandRunner, RemoteError, is_lasting, unexpected};
 use crate::transfer::{decode_dump, read_command, value_of_reply};
