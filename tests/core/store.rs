@@ -6,6 +6,7 @@ mod folding;
 mod forms;
 mod fractions;
 mod garbage;
+mod key_counts;
 mod key_expiry;
 mod keyspace;
 mod large_copies;

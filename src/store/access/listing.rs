@@ -2,12 +2,11 @@
 
 use crate::forms::Entry;
 use crate::scope::Keys;
-use crate::table::{KeyspaceStats, SHARDS_MAX, Shard};
+use crate::table::{KeyCounts, KeyspaceStats, SHARDS_MAX, Shard, lock_number, shard_count};
 use headcount_base::hash::hash_name;
 use headcount_base::key_slot;
 use headcount_crdt::Kind;
 use rand::RngExt;
-use rand::seq::IndexedRandom;
 
 /// Number of low bits of a SCAN cursor that hold the hash at which the scan of a shard continues.
 /// The shard's number is above them.
@@ -45,19 +44,24 @@ impl Listing<'_, '_> {
     /// Number of keys in a database. As in Redis, it includes expired keys that are not reclaimed
     /// yet.
     pub fn len(self, db: u16) -> usize {
-        // `Keyspace::shards_to_count` gives the reason for the order.
-        self.keys
-            .keyspace
-            .locks_of(db)
-            .rev()
-            .map(|lock| self.keys.with_shard(lock, Shard::visible))
-            .sum()
+        self.counts(db).visible
+    }
+
+    fn counts(self, db: u16) -> KeyCounts {
+        let keys = self.keys;
+        if keys.guards.is_empty() {
+            return keys.keyspace.key_counts(db);
+        }
+        // Other clients must not see the counts of an unfinished transaction in the tally.
+        let of_shards = keys.keyspace.locks_of(db).map(|lock| keys.with_shard(lock, Shard::counts));
+        of_shards.fold(KeyCounts::default(), |sum, counts| sum + counts)
     }
 
     /// The statistics of all databases, for INFO.
     pub fn stats(self) -> KeyspaceStats {
         let keys = self.keys;
-        keys.keyspace.stats_by(keys.now_ms, &|lock, look| keys.with_shard(lock, look))
+        keys.keyspace
+            .stats_by(keys.now_ms, |db| self.counts(db), &|lock, look| keys.with_shard(lock, look))
     }
 
     /// Whether a database holds no keys.
@@ -81,14 +85,14 @@ impl Listing<'_, '_> {
         let mut page = ScanPage::default();
         let (mut left, mut hidden) = (count.max(1), 0);
         let (mut shard, mut from) = ((cursor >> POSITION_BITS) as usize, cursor & POSITION_MASK);
-        let locks: Vec<u32> = self.keys.keyspace.locks_of(db).collect();
-        while let Some(lock) = locks.get(shard) {
-            let next = self.keys.with_shard(*lock, |s| {
+        let shards = self.keys.keyspace.shards_in_use(db).len();
+        while shard < shards {
+            let next = self.keys.with_shard(lock_number(db, shard as u32), |s| {
                 hidden += s.len() - s.visible();
                 self.scan_shard(s, from, &mut left, wanted, &mut page)
             });
             (shard, from) = next.map_or((shard + 1, 0), |position| (shard, position));
-            if (left == 0 || hidden > HIDDEN_A_PAGE) && shard < locks.len() {
+            if (left == 0 || hidden > HIDDEN_A_PAGE) && shard < shards {
                 page.cursor = (shard as u64) << POSITION_BITS | from;
                 return page;
             }
@@ -106,10 +110,23 @@ impl Listing<'_, '_> {
         wanted: &mut dyn FnMut(&[u8], Kind) -> bool,
         page: &mut ScanPage,
     ) -> Option<u64> {
+        let mut visit = |entry: &Entry| {
+            if let Some(kind) = entry.seen(self.keys.keyspace.me(), self.keys.now_ms)
+                && wanted(&entry.name, kind)
+            {
+                page.names.push(entry.name.to_vec());
+            }
+        };
+        let most = (*left).max(shard.visible() / PAGES_A_SHARD);
+        if from == 0 && shard.visible() <= most {
+            *left = left.saturating_sub(shard.visible());
+            shard.iter_visible().for_each(visit);
+            return None;
+        }
         let positions = shard.iter_visible();
         let positions = positions.map(|entry| (hash_name(&entry.name) & POSITION_MASK, entry));
-        let mut rest: Vec<(u64, &Entry)> = positions.filter(|(at, _)| *at >= from).collect();
-        let most = (*left).max(shard.visible() / PAGES_A_SHARD);
+        let mut rest: Vec<(u64, &Entry)> = Vec::with_capacity(shard.visible());
+        rest.extend(positions.filter(|(at, _)| *at >= from));
         let mut next = None;
         if rest.len() > most {
             let (_, (end, _), after) = rest.select_nth_unstable_by_key(most - 1, |(at, _)| *at);
@@ -119,13 +136,7 @@ impl Listing<'_, '_> {
             rest.retain(|(at, _)| *at <= end);
         }
         *left = left.saturating_sub(rest.len());
-        for (_, entry) in &rest {
-            if let Some(kind) = entry.seen(self.keys.keyspace.me(), self.keys.now_ms)
-                && wanted(&entry.name, kind)
-            {
-                page.names.push(entry.name.to_vec());
-            }
-        }
+        rest.iter().for_each(|(_, entry)| visit(entry));
         next
     }
 
@@ -154,18 +165,27 @@ impl Listing<'_, '_> {
 
     /// A visible key, chosen almost uniformly; `None` if there is none.
     pub fn random_name(self, db: u16) -> Option<Vec<u8>> {
-        let locks: Vec<u32> = self.keys.keyspace.locks_of(db).collect();
+        let keyspace = self.keys.keyspace;
+        let (database, len) = (keyspace.database(db.into())?, self.len(db));
+        if len == 0 {
+            return None;
+        }
         // Each shard is drawn independently. Walking on from the first one would favour keys that
-        // come after empty shards.
-        let drawn = (0..SHARDS_DRAWN).filter_map(|_| locks.choose(&mut rand::rng()));
-        let sample = |lock: &u32| {
+        // come after empty shards. The tally knows which are empty, unless the scope holds them.
+        let is_sparse = len < shard_count() && self.keys.guards.is_empty();
+        let drawn = (0..SHARDS_DRAWN).filter_map(|_| match is_sparse {
+            true => database.tally.shard_of_rank(rand::rng().random_range(0..len)),
+            false => Some(rand::rng().random_range(0..shard_count())),
+        });
+        let sample = |lock: u32| {
             let position = rand::rng().random::<u32>() as usize;
-            self.keys.with_shard(*lock, |shard| {
+            self.keys.with_shard(lock, |shard| {
                 let entry = shard.sample(position, |entry| self.is_visible(entry))?;
                 Some(entry.name.to_vec())
             })
         };
-        drawn.chain(&locks).find_map(sample)
+        let drawn = drawn.map(|shard| lock_number(db, shard as u32));
+        drawn.chain(keyspace.locks_of(db)).find_map(sample)
     }
 
     pub(super) fn names(self, db: u16) -> Vec<Vec<u8>> {

@@ -146,9 +146,8 @@ impl TombstoneCollector<'_> {
 
     /// Number of keys that hold tombstones.
     pub fn tombstones_waiting(self) -> usize {
-        let shards =
-            self.keyspace.all_databases().flat_map(|(db, _)| self.keyspace.shards_to_count(db));
-        shards.map(|shard| shard.key_tombstones()).sum()
+        let databases = self.keyspace.all_databases();
+        databases.map(|(db, _)| self.keyspace.key_counts(db).key_tombstones).sum()
     }
 
     /// Records whether missed writes are on their way. While they are, consumer groups do not give

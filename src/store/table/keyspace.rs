@@ -7,6 +7,7 @@ use super::eviction_pool::EvictionState;
 use super::expiry::{Expirer, ExpirySweep};
 use super::gc_state::GcState;
 use super::history::{ChangeHistory, HistoryPolicy};
+use super::key_counts::{KeyCounts, Tally, TallyPlace};
 use super::mark::DirtyShards;
 use super::memory_use::MemoryGauge;
 use super::moments::Moments;
@@ -19,11 +20,11 @@ use super::shard::Shard;
 use super::shard_count::shard_count;
 use super::shard_lock::ShardLock;
 use super::slots::{Digests, SlotDigests};
-use super::stats::{DatabaseStats, KeyspaceStats, RemovalCounts};
+use super::stats::{RemovalCounts, SampledTtl};
 use super::unflushed::UnflushedShards;
 use super::watched::Watchers;
 use super::write_signal::WriteSignal;
-use crate::forms::{AccessClock, Entry, NEVER_EXPIRES, VISIBLE};
+use crate::forms::AccessClock;
 use crate::key::{FUNCTIONS, KeyRef, TOKENS, is_hidden};
 use crate::locks::LockManager;
 use crate::locks::sync::{self, RwLockReadGuard};
@@ -36,9 +37,6 @@ use parking_lot::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
-/// Lets a function look at the shard with a lock number.
-type WithShard<'a> = &'a dyn Fn(u32, &mut dyn FnMut(&Shard));
-
 type Shards = Box<[CachePadded<ShardLock>]>;
 
 /// A database that has been written to.
@@ -46,6 +44,8 @@ pub(crate) struct Database {
     pub(crate) shards: Shards,
     pub(crate) dirty: DirtyShards,
     pub(crate) digests: SlotDigests,
+    pub(crate) tally: Arc<Tally>,
+    pub(super) sampled_ttl: Mutex<SampledTtl>,
 }
 
 /// The sharded store of all databases. `lock_manager` explains the order in which locks are taken.
@@ -227,26 +227,22 @@ impl Keyspace {
         })
     }
 
-    /// Statistics for INFO. Visits every shard, but only a sample of the keys.
-    pub fn stats(&self, now_ms: u64) -> KeyspaceStats {
-        self.stats_by(now_ms, &|lock, look| look(&self.shard(lock).read()))
-    }
-
-    /// As [`Keyspace::stats`], for a caller that may hold shards.
-    pub(crate) fn stats_by(&self, now_ms: u64, with_shard: WithShard<'_>) -> KeyspaceStats {
-        let load = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
-        let databases = (0..self.databases()).map(|db| self.database_stats(db, now_ms, with_shard));
-        KeyspaceStats {
-            databases: databases.filter(|stats| stats.keys > 0).collect(),
-            expired_keys: load(&self.counts.expired_keys),
-            expired_members: load(&self.counts.expired_members),
-            evicted_keys: load(&self.counts.evicted_keys),
+    /// Counts the keys of a database. The caller must hold no shard.
+    pub(crate) fn key_counts(&self, db: u16) -> KeyCounts {
+        let Some(Database { shards, tally, .. }) = self.database(db.into()) else {
+            return KeyCounts::default();
+        };
+        // `Keyspace::shards_to_count` gives the reason for the order.
+        for number in tally.stale_shards().into_iter().rev() {
+            let shard = shards[number].read();
+            tally.report(number, shard.counts());
         }
+        tally.total()
     }
 
-    /// Number of keys that users see in a database. Visits every shard, but no key.
+    /// Number of keys that users see in a database.
     pub fn visible_keys(&self, db: u16) -> u64 {
-        self.shards_to_count(db).map(|shard| shard.visible() as u64).sum()
+        self.key_counts(db).visible as u64
     }
 
     /// Number of keys that were evicted. Takes no locks.
@@ -273,30 +269,6 @@ impl Keyspace {
     pub fn reset_stats(&self) {
         self.counts.reset();
         self.claims.reset_conflicts();
-    }
-
-    fn database_stats(&self, db: u16, now_ms: u64, with_shard: WithShard<'_>) -> DatabaseStats {
-        const SAMPLE: usize = 1_000;
-        let mut stats = DatabaseStats { db, ..DatabaseStats::default() };
-        let (mut sampled, mut ttl_sum_ms) = (0u64, 0u64);
-        let mut count = |shard: &Shard| {
-            stats.keys += shard.visible();
-            stats.with_deadline += shard.with_deadline();
-            if sampled < SAMPLE as u64 && shard.with_deadline() > 0 {
-                let has_deadline = |entry: &Entry| {
-                    entry.flags.has(VISIBLE) && entry.expires_at_ms() != NEVER_EXPIRES
-                };
-                for entry in shard.iter().filter(|entry| has_deadline(entry)).take(8) {
-                    sampled += 1;
-                    ttl_sum_ms =
-                        ttl_sum_ms.saturating_add(entry.expires_at_ms().saturating_sub(now_ms));
-                }
-            }
-        };
-        // `Keyspace::shards_to_count` gives the reason for the order.
-        self.locks_of(db).rev().for_each(|lock| with_shard(lock, &mut count));
-        stats.average_ttl_ms = ttl_sum_ms.checked_div(sampled).unwrap_or_default();
-        stats
     }
 
     /// The lock number of a key's shard. Shards are locked in ascending order of these numbers.
@@ -413,10 +385,14 @@ pub(crate) fn db_of(lock: u32) -> u16 {
 }
 
 fn make_database() -> Database {
+    let tally = Arc::default();
+    let shard = |number| ShardLock::new(Shard::new(TallyPlace::new(&tally, number)));
     Database {
-        shards: (0..shard_count()).map(|_| CachePadded::new(ShardLock::default())).collect(),
+        shards: (0..shard_count()).map(shard).map(CachePadded::new).collect(),
         dirty: DirtyShards::default(),
         digests: SlotDigests::default(),
+        tally,
+        sampled_ttl: Mutex::default(),
     }
 }
 

@@ -109,7 +109,7 @@ impl Default for DirtyShards {
 // All accesses are sequentially consistent. After its write, a client asks for the number of the
 // next drain, and relies on that drain to see the bit even if it has begun meanwhile.
 impl DirtyShards {
-    fn raise(&self, shard: usize) {
+    pub(super) fn raise(&self, shard: usize) {
         let (word, bit) = (&self.0[shard / 64], 1 << (shard % 64));
         if word.load(Ordering::SeqCst) & bit == 0 {
             word.fetch_or(bit, Ordering::SeqCst);

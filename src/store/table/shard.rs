@@ -3,6 +3,7 @@
 use super::expiry::ExpirySweep;
 use super::expiry_tree::ExpiryTree;
 use super::fingerprints::Fingerprints;
+use super::key_counts::{KeyCounts, TallyPlace};
 use super::loan::Loan;
 use super::mark::{Dirty, DirtyList};
 use super::moments::UnreadEntries;
@@ -37,9 +38,8 @@ pub(crate) struct Shard {
     /// copies such an entry first; see `moments`.
     pub(super) unread: Option<Box<UnreadEntries>>,
     pub(crate) stable_deadlines: StableDeadlines,
-    visible: usize,
-    with_deadline: usize,
-    key_tombstones: usize,
+    counts: KeyCounts,
+    tally: TallyPlace,
     /// Fingerprints of the live states as peers know them: as of the last drain, merge or expiry,
     /// unless they are stale.
     pub(crate) fingerprints: Fingerprints,
@@ -80,6 +80,10 @@ pub(crate) fn load_shard(shard: &ShardLock, usage: ShardUse) {
 }
 
 impl Shard {
+    pub(super) fn new(tally: TallyPlace) -> Shard {
+        Shard { tally, ..Shard::default() }
+    }
+
     #[inline]
     pub(crate) fn find(&self, hash: u64, name: &[u8]) -> Option<&Entry> {
         self.table.find(hash, name)
@@ -230,10 +234,7 @@ impl Shard {
         }
         let entry = self.table.take(hash, position)?;
         self.fingerprints.remove(position, self.table.len());
-        let account = EntrySummary::of(&entry);
-        self.visible -= usize::from(account.visible);
-        self.with_deadline -= usize::from(account.has_deadline);
-        self.key_tombstones -= usize::from(account.key_tombstones);
+        self.recount(EntrySummary::of(&entry), EntrySummary::NOTHING);
         self.table.shrink_if_sparse();
         // The last entry has moved. Reading its deadline may cost a cache miss.
         if self.next_expiry_ms() != NEVER_EXPIRES
@@ -250,19 +251,23 @@ impl Shard {
         self.table.len()
     }
 
+    pub(crate) fn counts(&self) -> KeyCounts {
+        self.counts
+    }
+
     /// Number of keys that DBSIZE counts, including expired ones that are not reclaimed yet.
     pub(crate) fn visible(&self) -> usize {
-        self.visible
+        self.counts.visible
     }
 
     /// Number of visible keys with a deadline.
     pub(crate) fn with_deadline(&self) -> usize {
-        self.with_deadline
+        self.counts.with_deadline
     }
 
     /// Number of entries that hold tombstones.
     pub(crate) fn key_tombstones(&self) -> usize {
-        self.key_tombstones
+        self.counts.key_tombstones
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Entry> {
@@ -281,13 +286,13 @@ impl Shard {
 
     /// The entries that DBSIZE counts. The iteration stops at the last of them.
     pub(crate) fn iter_visible(&self) -> impl Iterator<Item = &Entry> {
-        self.table.iter().filter(|entry| entry.flags.has(VISIBLE)).take(self.visible)
+        self.table.iter().filter(|entry| entry.flags.has(VISIBLE)).take(self.visible())
     }
 
     /// The first entry that `wanted` accepts, from the position `start` on, wrapping around. Only
     /// entries that DBSIZE counts are considered.
     pub(crate) fn sample(&self, start: usize, wanted: impl Fn(&Entry) -> bool) -> Option<&Entry> {
-        if self.visible == 0 {
+        if self.visible() == 0 {
             return None;
         }
         let len = self.table.len();
@@ -299,17 +304,30 @@ impl Shard {
     pub(crate) fn take_all(&mut self) -> Shard {
         self.copy_all_unread();
         self.notify_all_watchers();
-        let watched = self.watched.take();
-        std::mem::replace(self, Shard { watched, ..Shard::default() })
+        self.replace(Shard::default())
     }
 
     /// Replaces the entries by those taken out of another shard. Watchers stay, and are notified.
     pub(crate) fn put_all(&mut self, other: Shard, sweep: &ExpirySweep) {
         // A running sweep may have passed this shard, and not yet the other one.
         sweep.lower(other.next_expiry_ms());
-        let watched = self.watched.take();
-        *self = Shard { watched, ..other };
+        self.replace(other);
         self.notify_all_watchers();
+    }
+
+    /// Replaces the contents of the shard, and returns the former ones.
+    fn replace(&mut self, contents: Shard) -> Shard {
+        let (watched, tally) = (self.watched.take(), std::mem::take(&mut self.tally));
+        tally.mark_stale();
+        std::mem::replace(self, Shard { watched, tally, ..contents })
+    }
+
+    #[inline]
+    fn recount(&mut self, before: EntrySummary, after: EntrySummary) {
+        if before.counts() != after.counts() {
+            self.counts = self.counts + after.counts() - before.counts();
+            self.tally.mark_stale();
+        }
     }
 
     /// The entries whose hashes may match this one.
@@ -333,13 +351,7 @@ impl Shard {
         now_ms: u64,
         sweep: &ExpirySweep,
     ) {
-        let count = |counter: &mut usize, before: bool, after: bool| {
-            *counter += usize::from(after);
-            *counter -= usize::from(before);
-        };
-        count(&mut self.visible, before.visible, after.visible);
-        count(&mut self.with_deadline, before.has_deadline, after.has_deadline);
-        count(&mut self.key_tombstones, before.key_tombstones, after.key_tombstones);
+        self.recount(before, after);
         // A sweep may have left out an entry whose time has passed, and need not see it again
         // unless it gets a time in the future.
         let is_noted = match before.next_sweep_ms > now_ms {
@@ -375,6 +387,16 @@ impl EntrySummary {
         key_tombstones: false,
         tombstones: 0,
     };
+
+    /// What the entry adds to the counts of its shard.
+    #[inline]
+    fn counts(self) -> KeyCounts {
+        KeyCounts {
+            visible: self.visible.into(),
+            with_deadline: self.has_deadline.into(),
+            key_tombstones: self.key_tombstones.into(),
+        }
+    }
 
     /// The summary of an entry as of the last `Keyspace::account`.
     pub(crate) fn of(entry: &Entry) -> EntrySummary {

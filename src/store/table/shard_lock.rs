@@ -15,7 +15,7 @@ type Exclusive<'k> = RwLockWriteGuard<'k, Shard>;
 
 /// A shard and its lock. The atomics change only while the shard is held exclusively, so they are
 /// exact for its holders, and hints for others.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 #[repr(C)]
 pub(crate) struct ShardLock {
     is_lent: AtomicBool,
@@ -36,6 +36,11 @@ pub(crate) enum RenewalGuard<'k> {
 impl ShardLock {
     /// The number of bytes before the shard.
     pub(super) const HEAD_BYTES: usize = 2 * size_of::<u64>();
+
+    pub(super) fn new(shard: Shard) -> ShardLock {
+        let (is_lent, is_written, pause) = Default::default();
+        ShardLock { is_lent, is_written, pause, shard: RwLock::new(shard) }
+    }
 
     #[inline]
     pub(crate) fn read(&self) -> Shared<'_> {

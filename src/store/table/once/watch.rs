@@ -170,8 +170,7 @@ impl Tokens<'_> {
         self.keyspace.once.repeats.expire_takes(now_ms);
         self.keyspace.once.large_replies.expire(now_ms);
         // A token's hash and the set of repeated increments have no deadline.
-        let keys: u64 =
-            self.keyspace.shards_to_count(TOKENS).map(|it| it.with_deadline() as u64).sum();
+        let keys = self.keyspace.key_counts(TOKENS).with_deadline as u64;
         let shard =
             self.keyspace.shard(self.keyspace.lock_of(KeyRef::new(TOKENS, TOKEN_PAGES))).read();
         let is_gone = |id: PageId| {
