@@ -20,7 +20,7 @@ mod users;
 mod waiting;
 
 use super::events::ConnectionEvents;
-use super::io_buffers::{IoBuffers, READ_BYTES, ReplyBuffers, WRITE_BYTES, append_input};
+use super::io_buffers::{IoBuffers, READ_BYTES, ReplyBuffers, WRITE_BYTES, append_input, recycle};
 use super::output::OutputBuffer;
 use super::requests::Requests;
 use super::transport::Transport;
@@ -201,10 +201,12 @@ impl Connection<'_> {
                 if needs_disk && !is_primary {
                     self.await_disk().await?;
                 }
+                let has_kept_up = !self.has_unsent();
                 self.send().await?;
                 match stop {
                     Stop::Starved => break,
                     Stop::Full if self.wants_counts() => Box::pin(self.await_counts()).await?,
+                    Stop::Full if has_kept_up && self.has_unsent() => self.await_reader().await?,
                     Stop::Full => tokio::task::yield_now().await,
                     Stop::Paused { writes } => self.await_unpause(writes).await?,
                     Stop::After => self.finish_command().await?,
@@ -333,7 +335,7 @@ impl Connection<'_> {
         input.drain(..requests.done_bytes());
         requests.remove_done();
         if input.is_empty() {
-            input.shrink_to(KEPT_INPUT_BYTES);
+            recycle(&mut input, KEPT_INPUT_BYTES);
         }
         (self.input, self.requests) = (input, requests);
         stop

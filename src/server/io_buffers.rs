@@ -15,8 +15,8 @@ pub(crate) const WRITE_BYTES: usize = 64 * 1024;
 const KEPT_REPLY_BYTES: usize = 4 * WRITE_BYTES;
 /// Size above which replies are sent at once instead of being held back.
 const HELD_BYTES: usize = 16 * 1024;
-/// Maximum memory that is reserved for what a client has only announced, in bytes, and in relation
-/// to what has arrived.
+/// Maximum memory that is reserved for what a client has only announced: in bytes, unless more than
+/// that has arrived, and in relation to what has arrived.
 const ANNOUNCED_MAX_BYTES: usize = 1 << 20;
 const ANNOUNCED_MAX_FACTOR: usize = 16;
 /// Maximum number of spare buffers for replies that are held back.
@@ -79,9 +79,14 @@ impl ReplyBuffers {
 
     /// Clears the replies after they were written, and frees excess capacity.
     pub(crate) fn clear(&mut self) {
-        self.bytes.clear();
-        self.bytes.shrink_to(KEPT_REPLY_BYTES);
+        recycle(&mut self.bytes, KEPT_REPLY_BYTES);
     }
+}
+
+/// Empties a buffer, and frees it if it is larger than `kept_bytes`. Shrinking it would copy that
+/// much. The allocator keeps a large block for a while, so the next large value finds it resident.
+pub(crate) fn recycle(buffer: &mut Vec<u8>, kept_bytes: usize) {
+    if buffer.capacity() > kept_bytes { *buffer = Vec::new() } else { buffer.clear() }
 }
 
 /// Appends `bytes` to a client's input buffer, whose capacity counts as memory of the client. The
@@ -92,7 +97,8 @@ pub(crate) fn append_input(input: &mut Vec<u8>, bytes: &[u8], missing_bytes: usi
     if bytes.len() > input.capacity() - input.len() {
         let len = input.len() + bytes.len();
         let step = (1 << len.checked_ilog2().unwrap_or(0)) / 4;
-        let announced = missing_bytes.min(ANNOUNCED_MAX_BYTES).min(ANNOUNCED_MAX_FACTOR * len);
+        let announced =
+            missing_bytes.min(ANNOUNCED_MAX_BYTES.clamp(len, ANNOUNCED_MAX_FACTOR * len));
         let capacity = len.next_multiple_of(step.max(1)).max(len + announced);
         input.reserve_exact(capacity - input.len());
     }

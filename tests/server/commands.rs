@@ -9,6 +9,7 @@ mod functions;
 mod hyperloglog;
 mod info;
 mod key_expiry;
+mod large_replies;
 mod once;
 mod pausing;
 mod pubsub;

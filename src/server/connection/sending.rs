@@ -1,6 +1,7 @@
 //! Sends replies, and keeps what the client does not take, within its limits.
 
 use super::{Connection, End, add};
+use crate::io_buffers::READ_BYTES;
 use crate::output::{OutputBuffer, Stuck};
 use crate::queue::yield_to_ready_tasks;
 use headcount_config::BufferLimit;
@@ -9,11 +10,15 @@ use std::future::poll_fn;
 use std::io;
 use std::sync::atomic::Ordering::Relaxed;
 use std::task::{Context, Poll, ready};
+use std::time::Duration;
 use tokio::io::ReadBuf;
+use tokio::time::timeout;
 
 /// Unread output above which a client must read before the server reads on. Below it the server
 /// keeps reading, or a client that writes its whole pipeline before it reads would deadlock.
 const UNREAD_MAX_BYTES: usize = 256 << 20;
+/// How long the rest of a pipeline waits for the client to read the replies to a batch.
+const READER_PATIENCE: Duration = Duration::from_millis(100);
 
 impl Connection<'_> {
     /// Holds the replies of the last batch back until the thread's other connections have executed
@@ -65,6 +70,7 @@ impl Connection<'_> {
                 self.output.begin(std::mem::take(&mut replies.bytes), sent);
             } else {
                 self.output.append(&mut replies.bytes);
+                replies.clear();
             }
         }
         self.send_some().await
@@ -81,6 +87,25 @@ impl Connection<'_> {
             sent => sent,
         })
         .await
+    }
+
+    /// Lets a client that has kept up so far read its replies before its pipeline goes on.
+    /// Otherwise large replies would pile up in fresh memory, whose page faults cost several times
+    /// as much as sending them. A client that is still writing may not read before it has finished,
+    /// so its input ends the wait. The pipeline then goes on without waiting again.
+    pub(super) async fn await_reader(&mut self) -> Result<(), End> {
+        if self.input.len() < READ_BYTES && !self.events.must_end() {
+            let progress = poll_fn(|context| self.poll_read(context));
+            let outcome = Box::pin(timeout(READER_PATIENCE, progress)).await;
+            match outcome {
+                Ok(Ok(Some(count @ 1..))) => self.keep(count),
+                // The requests that have been read are executed even if the client has gone.
+                Ok(Ok(_) | Err(End::Io(_))) | Err(_) => {}
+                Ok(Err(end)) => return Err(end),
+            }
+        }
+        tokio::task::yield_now().await;
+        Ok(())
     }
 
     pub(super) fn has_unsent(&self) -> bool {
