@@ -104,15 +104,23 @@ impl<'a> ReplyWriter<'a> {
     }
 
     /// Writes a bulk string, which may contain any bytes.
+    #[inline]
     pub fn bulk(&mut self, bytes: &[u8]) {
         self.out.reserve(MAX_HEADER_LEN + bytes.len() + CRLF.len());
         self.length(b'$', bytes.len());
+        match bytes.len() {
+            ..=COPIED_AT_ONCE => self.out.extend_from_slice(bytes),
+            _ => self.copy_in_pieces(bytes),
+        }
+        self.out.extend_from_slice(CRLF);
+    }
+
+    fn copy_in_pieces(&mut self, bytes: &[u8]) {
         // Pieces of this size are copied by vector instructions. For longer ones, glibc uses
         // `rep movsb`, which takes ten times as long on AMD's Zen processors if the target is a few
         // bytes further into its page than the source. That is the rule here: large values begin
         // with a page, and the buffer with a header.
         bytes.chunks(COPIED_AT_ONCE).for_each(|piece| self.out.extend_from_slice(piece));
-        self.out.extend_from_slice(CRLF);
     }
 
     /// Writes an integer as a bulk string, as GET does for a counter.
@@ -136,6 +144,7 @@ impl<'a> ReplyWriter<'a> {
     }
 
     /// Begins an array of `len` replies.
+    #[inline]
     pub fn array(&mut self, len: usize) {
         self.aggregate(Aggregate::Array, len);
     }
@@ -244,6 +253,7 @@ impl<'a> ReplyWriter<'a> {
         Deferred { start: self.out.len(), aggregate }
     }
 
+    #[inline]
     fn aggregate(&mut self, aggregate: Aggregate, len: usize) {
         match (self.protocol, aggregate) {
             (Protocol::Resp2, Aggregate::Map | Aggregate::Attribute) => {
@@ -273,15 +283,25 @@ impl<'a> ReplyWriter<'a> {
         self.out.extend_from_slice(CRLF);
     }
 
+    #[inline]
     fn length(&mut self, kind: u8, len: usize) {
         // The conversion cannot fail, because no slice is longer than `isize::MAX`.
         self.header(kind, i64::try_from(len).unwrap_or(i64::MAX));
     }
 
+    #[inline]
     fn header(&mut self, kind: u8, value: i64) {
-        if let Ok(digit @ 0..=9) = u8::try_from(value) {
-            return self.out.extend_from_slice(&[kind, b'0' + digit, b'\r', b'\n']);
+        match u8::try_from(value) {
+            Ok(digit @ 0..=9) => self.out.extend_from_slice(&[kind, b'0' + digit, b'\r', b'\n']),
+            Ok(pair @ 10..=99) => {
+                let line = [kind, b'0' + pair / 10, b'0' + pair % 10, b'\r', b'\n'];
+                self.out.extend_from_slice(&line);
+            }
+            _ => self.long_header(kind, value),
         }
+    }
+
+    fn long_header(&mut self, kind: u8, value: i64) {
         // The line is built from its end. Bytes beyond that are copied as well, since a copy of
         // constant length takes less time.
         let (mut at, mut left) = (MAX_HEADER_LEN - CRLF.len(), value.unsigned_abs());
@@ -351,7 +371,7 @@ mod tests {
 
     #[test]
     fn integers_and_lengths_of_every_size() {
-        for value in [0, 1, 9, 10, -1, 255, 256, i64::MAX, i64::MIN] {
+        for value in [0, 1, 9, 10, 99, 100, -1, 255, 256, i64::MAX, i64::MIN] {
             assert_eq!(
                 both(|reply| reply.integer(value)),
                 [(); 2].map(|()| format!(":{value}\r\n"))
