@@ -2,6 +2,7 @@
 
 use super::super::{ALWAYS, BASE};
 use super::facts::find;
+use super::fixed_reply::FixedReply;
 use crate::registry::{self, CommandEntry};
 use crate::table::categories::categories;
 use crate::table::key_range::key_range;
@@ -22,10 +23,11 @@ pub(crate) const INFO: Command = Command {
 };
 
 pub(crate) fn all(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
-    call.reply.array(registry::commands().count());
-    for entry in registry::commands() {
-        describe(&mut call.reply, entry);
-    }
+    static ALL: FixedReply = FixedReply::new(|reply| {
+        reply.array(registry::commands().count());
+        registry::commands().for_each(|entry| describe(reply, entry));
+    });
+    ALL.write(&mut call.reply);
     Ok(())
 }
 

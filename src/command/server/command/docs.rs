@@ -3,6 +3,7 @@
 use super::super::{ALWAYS, BASE};
 use super::arguments::{Argument, arguments};
 use super::facts;
+use super::fixed_reply::FixedReply;
 use crate::registry::{self, CommandEntry};
 use crate::table::{Command, Flags};
 use crate::{Call, CommandError};
@@ -21,13 +22,15 @@ pub(crate) const DOCS: Command = Command {
 };
 
 fn docs(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
+    static ALL: FixedReply =
+        FixedReply::new(|reply| DocsField::Commands(registry::commands().collect()).write(reply));
     let names = call.args.from(2);
-    let entries: Vec<&CommandEntry> = if names.is_empty() {
-        registry::commands().collect()
+    if names.is_empty() {
+        ALL.write(&mut call.reply);
     } else {
-        names.iter().filter_map(registry::find_full).collect()
-    };
-    DocsField::Commands(entries).write(&mut call.reply);
+        let entries = names.iter().filter_map(registry::find_full).collect();
+        DocsField::Commands(entries).write(&mut call.reply);
+    }
     Ok(())
 }
 

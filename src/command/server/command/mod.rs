@@ -4,6 +4,7 @@ pub mod arguments;
 mod describe;
 mod docs;
 pub mod facts;
+mod fixed_reply;
 mod keys;
 mod list;
 
