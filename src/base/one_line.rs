@@ -8,6 +8,10 @@ pub struct OneLine<W>(pub W);
 
 impl<W: Write> Write for OneLine<W> {
     fn write_str(&mut self, text: &str) -> fmt::Result {
+        // The control characters beyond ASCII begin with the byte 0xc2.
+        if text.bytes().all(|byte| !byte.is_ascii_control() && byte != 0xc2) {
+            return self.0.write_str(text);
+        }
         for piece in text.split_inclusive(char::is_control) {
             let control = piece.chars().next_back().filter(|last| last.is_control());
             let plain = control.map_or(piece, |control| &piece[..piece.len() - control.len_utf8()]);

@@ -231,6 +231,10 @@ impl Totals {
 
 impl CommandTotals {
     fn add(&mut self, block: &CommandBlock) {
+        // Most commands have never been called, and their histograms need not be read.
+        if block.calls.get() | block.rejected.get() | block.failed.get() == 0 {
+            return;
+        }
         self.calls += block.calls.get();
         self.duration_ns += block.duration_ns.get();
         self.rejected += block.rejected.get();

@@ -91,16 +91,15 @@ fn info(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         call.session.after = After::TakeInfo(report);
         call.reply.ok();
     } else {
-        call.reply.verbatim(b"txt", report.to_string().as_bytes());
+        call.reply.verbatim(b"txt", report.text().as_bytes());
     }
     Ok(())
 }
 
 fn wanted(section: &Section, names: Args<'_>) -> bool {
-    let names_it = |name: &[u8]| match name.to_ascii_lowercase().as_slice() {
-        b"everything" | b"all" => true,
-        b"default" => section.default,
-        name => section.name.as_bytes() == name,
+    let names_it = |name: &[u8]| {
+        let is = |word: &str| name.eq_ignore_ascii_case(word.as_bytes());
+        is(section.name) || is("everything") || is("all") || section.default && is("default")
     };
     if names.is_empty() { section.default } else { names.iter().any(names_it) }
 }

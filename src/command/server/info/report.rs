@@ -5,6 +5,9 @@ use headcount_base::OneLine;
 use std::borrow::Cow;
 use std::fmt::{self, Display, Write};
 
+/// A little more than the average length of a line of INFO.
+const USUAL_LINE_BYTES: usize = 40;
+
 /// The fields of INFO by section. [`Display`] gives the reply: sections of `name:value` lines.
 #[derive(Default)]
 pub struct InfoReport {
@@ -77,17 +80,31 @@ impl InfoReport {
     }
 }
 
-impl Display for InfoReport {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+impl InfoReport {
+    /// Returns the reply of INFO.
+    pub(super) fn text(&self) -> String {
+        let mut text = String::with_capacity(self.lines.len() * USUAL_LINE_BYTES);
         for (index, line) in self.lines.iter().enumerate() {
             match line {
-                Line::Title(title) if index == 0 => write!(f, "# {title}")?,
-                Line::Title(title) => write!(f, "\r\n# {title}")?,
-                Line::Field(name, value) => write!(OneLine(&mut *f), "{name}:{value}")?,
+                Line::Title(title) => {
+                    text.extend([if index == 0 { "# " } else { "\r\n# " }, title])
+                }
+                Line::Field(name, value) => {
+                    // Writing to a `String` cannot fail.
+                    let _ = OneLine(&mut text).write_str(name);
+                    text.push(':');
+                    let _ = value.write(&mut OneLine(&mut text));
+                }
             }
-            f.write_str("\r\n")?;
+            text.push_str("\r\n");
         }
-        Ok(())
+        text
+    }
+}
+
+impl Display for InfoReport {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.text())
     }
 }
 
@@ -112,20 +129,31 @@ impl InfoValue {
         let InfoValue::Parts(parts) = self else { return None };
         parts.iter().find(|(known, _)| *known == name).map(|(_, value)| value)
     }
+
+    fn write(&self, to: &mut impl Write) -> fmt::Result {
+        match self {
+            InfoValue::Integer(number) => match u64::try_from(*number) {
+                Ok(number) => to.write_str(itoa::Buffer::new().format(number)),
+                Err(_) => write!(to, "{number}"),
+            },
+            InfoValue::Decimal { number, places } => write!(to, "{number:.places$}"),
+            InfoValue::Flag { word, .. } | InfoValue::Missing(word) => to.write_str(word),
+            InfoValue::Text(text) => to.write_str(text),
+            InfoValue::List(names) => to.write_str(&names.join(",")),
+            InfoValue::Parts(parts) => {
+                parts.iter().enumerate().try_for_each(|(index, (name, value))| {
+                    let separator = if index == 0 { "" } else { "," };
+                    [separator, name, "="].into_iter().try_for_each(|it| to.write_str(it))?;
+                    value.write(to)
+                })
+            }
+        }
+    }
 }
 
 impl Display for InfoValue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            InfoValue::Integer(number) => number.fmt(f),
-            InfoValue::Decimal { number, places } => write!(f, "{number:.places$}"),
-            InfoValue::Flag { word, .. } | InfoValue::Missing(word) => f.write_str(word),
-            InfoValue::Text(text) => f.write_str(text),
-            InfoValue::List(names) => f.write_str(&names.join(",")),
-            InfoValue::Parts(parts) => parts.iter().enumerate().try_for_each(|(index, part)| {
-                write!(f, "{}{}={}", if index == 0 { "" } else { "," }, part.0, part.1)
-            }),
-        }
+        self.write(f)
     }
 }
 

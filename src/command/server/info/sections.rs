@@ -6,9 +6,12 @@ use headcount_config::Config;
 use headcount_node::clients::flag;
 use headcount_node::{Node, REDIS_VERSION, clock};
 use headcount_system as system;
+use std::sync::LazyLock;
 use std::sync::atomic::Ordering::Relaxed;
 
 const SECONDS_PER_DAY: u64 = 86_400;
+
+static EXECUTABLE: LazyLock<String> = LazyLock::new(|| path_text(std::env::current_exe().ok()));
 
 pub(crate) fn server(node: &Node, report: &mut InfoReport) {
     let config = node.config();
@@ -35,7 +38,7 @@ pub(crate) fn server(node: &Node, report: &mut InfoReport) {
     report.field("hz", config.background.hz);
     report.field("configured_hz", config.background.hz);
     report.field("lru_clock", now.as_secs() & 0xff_ffff);
-    report.field("executable", path_text(std::env::current_exe().ok()));
+    report.field("executable", EXECUTABLE.as_str());
     report.field("config_file", path_text(node.config_file.clone()));
     report.field("io_threads_active", config.io_threads != 1);
     report.field("availability_zone", config.cluster_member.zone());
