@@ -3,7 +3,7 @@
 use crate::request::key_positions::{KeyArgument, fixed_keys};
 use crate::table::{Command, KeyPositions, Reach};
 use crate::{Args, FAMILIES};
-use hashbrown::HashMap;
+use hashbrown::HashTable;
 use headcount_config::RenamedCommand;
 use std::sync::OnceLock;
 
@@ -27,18 +27,51 @@ pub struct CommandEntry {
     pub(crate) prefetched_key: Option<usize>,
     /// The index of the container, if this is a subcommand.
     pub(crate) parent: Option<usize>,
-    by_subcommand: HashMap<&'static str, usize, foldhash::fast::FixedState>,
+    by_subcommand: Names,
 }
 
 struct Registry {
     entries: Vec<CommandEntry>,
-    by_name: HashMap<&'static str, usize, foldhash::fast::FixedState>,
+    by_name: Names,
+}
+
+/// The indexes of commands by their names, in any letter case.
+#[derive(Default)]
+struct Names(HashTable<(&'static str, usize)>);
+
+impl Names {
+    #[inline]
+    fn get(&self, name: &[u8]) -> Option<usize> {
+        self.0.find(Names::hash(name), Names::is(name)).map(|(_, index)| *index)
+    }
+
+    fn insert(&mut self, name: &'static str, index: usize) {
+        let hash = |(name, _): &(&str, usize)| Names::hash(name.as_bytes());
+        self.0.insert_unique(hash(&(name, index)), (name, index), hash);
+    }
+
+    fn remove(&mut self, name: &[u8]) -> Option<usize> {
+        let found = self.0.find_entry(Names::hash(name), Names::is(name)).ok()?;
+        Some(found.remove().0.1)
+    }
+
+    fn is(name: &[u8]) -> impl Fn(&(&'static str, usize)) -> bool {
+        move |(known, _)| known.as_bytes().eq_ignore_ascii_case(name)
+    }
+
+    /// Hashes the start of a name without the bit that tells the letter case. Clients cannot add
+    /// names, so the hash needs no seed.
+    fn hash(name: &[u8]) -> u64 {
+        let add = |hash: u64, byte: &u8| hash.rotate_left(5) ^ u64::from(byte | 0x20);
+        let hash = name.iter().take(HASHED_BYTES).fold(0, add).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        hash ^ hash >> 32
+    }
 }
 
 static REGISTRY: OnceLock<Registry> = OnceLock::new();
 
-/// Longer than any name in the table. Request names up to this length are lowercased on the stack.
-const MAX_NAME_BYTES: usize = 32;
+/// Longer than any name in the table.
+const HASHED_BYTES: usize = 32;
 /// Maximum length of a name that `rename-command` can assign.
 const MAX_NEW_NAME_BYTES: usize = 512;
 
@@ -74,7 +107,7 @@ pub fn check_names(lines: &[RenamedCommand]) -> Result<(), (usize, &'static str)
 
 impl Registry {
     fn build() -> Registry {
-        let mut registry = Registry { entries: Vec::new(), by_name: HashMap::default() };
+        let mut registry = Registry { entries: Vec::new(), by_name: Names::default() };
         for command in FAMILIES.iter().copied().flatten() {
             let index = registry.push(command, None);
             registry.by_name.insert(command.name, index);
@@ -99,13 +132,13 @@ impl Registry {
         let command = lower_case(&line.command).ok_or(NO_COMMAND)?;
         let name =
             lower_case(&line.name).ok_or("The new name of a command must be text (UTF-8)")?;
-        let Some(index) = self.by_name.remove(command.as_str()) else {
+        let Some(index) = self.by_name.remove(command.as_bytes()) else {
             return if ABSENT.contains(&command.as_str()) { Ok(()) } else { Err(NO_COMMAND) };
         };
         if name.len() > MAX_NEW_NAME_BYTES {
             return Err("The new name of a command is too long");
         }
-        if self.by_name.contains_key(name.as_str()) {
+        if self.by_name.get(name.as_bytes()).is_some() {
             return Err("Target command name already exists");
         }
         // The name is leaked because the registry lives as long as the process.
@@ -123,7 +156,7 @@ impl Registry {
             Some(parent) => format!("{}|{}", self.entries[parent].command.name, command.name),
             None => command.name.to_owned(),
         };
-        let by_subcommand = HashMap::default();
+        let by_subcommand = Names::default();
         let fixed_keys = fixed_keys(command);
         let only_key = match fixed_keys.as_deref() {
             Some([only]) if command.reach == Reach::Keys => Some(only.at),
@@ -220,22 +253,8 @@ impl CommandEntry {
     }
 }
 
-fn find_in(
-    names: &HashMap<&'static str, usize, foldhash::fast::FixedState>,
-    name: &[u8],
-) -> Option<&'static CommandEntry> {
-    let mut lower = [0; MAX_NAME_BYTES];
-    let index = match lower.get_mut(..name.len()) {
-        Some(lower) => {
-            lower.copy_from_slice(name);
-            lower.make_ascii_lowercase();
-            names.get(std::str::from_utf8(lower).ok()?)?
-        }
-        None if name.len() > MAX_NEW_NAME_BYTES => return None,
-        // Only `rename-command` can assign names of this length.
-        None => names.get(lower_case(name)?.as_str())?,
-    };
-    registry().entries.get(*index)
+fn find_in(names: &Names, name: &[u8]) -> Option<&'static CommandEntry> {
+    all().get(names.get(name)?)
 }
 
 fn lower_case(name: &[u8]) -> Option<String> {
