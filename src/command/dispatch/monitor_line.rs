@@ -16,16 +16,16 @@ pub(crate) fn line(
     words: &[&[u8]],
 ) -> Bytes {
     let (seconds, micros) = (since_epoch.as_secs(), since_epoch.subsec_micros());
-    let mut line = Vec::with_capacity(64);
-    let from = match client {
-        None => "lua".to_owned(),
+    let mut line = Vec::with_capacity(64 + words.iter().map(|word| word.len() + 3).sum::<usize>());
+    let (scheme, from) = match client {
+        None => ("", "lua"),
         Some(client) => match client.addr.strip_suffix(":0") {
-            Some(path) if client.has(flag::UNIX_SOCKET) => format!("unix:{path}"),
-            _ => client.addr.clone(),
+            Some(path) if client.has(flag::UNIX_SOCKET) => ("unix:", path),
+            _ => ("", client.addr.as_str()),
         },
     };
     // Writing to a `Vec` cannot fail.
-    let _ = write!(line, "+{seconds}.{micros:06} [{db} {from}]");
+    let _ = write!(line, "+{seconds}.{micros:06} [{db} {scheme}{from}]");
     for word in words {
         line.push(b' ');
         quote(word, &mut line);

@@ -4,6 +4,9 @@ use bytes::Bytes;
 use headcount_resp::{Protocol, ReplyWriter};
 use smallvec::SmallVec;
 
+/// The room that [`ReplyWriter::bulk`] wants besides the string itself.
+const FRAMING_BYTES: usize = 25;
+
 /// A published message, encoded at most once per protocol.
 pub(crate) struct Encoded<'m> {
     parts: SmallVec<&'m [u8], 4>,
@@ -42,7 +45,7 @@ impl<'m> Encoded<'m> {
 }
 
 fn write(parts: &[&[u8]], protocol: Protocol) -> Bytes {
-    let mut out = Vec::new();
+    let mut out = Vec::with_capacity(parts.iter().map(|part| part.len() + FRAMING_BYTES).sum());
     let mut writer = ReplyWriter::new(&mut out, protocol);
     writer.push(parts.len());
     parts.iter().for_each(|part| writer.bulk(part));

@@ -6,6 +6,7 @@ use crate::{ConfigCell, PubSub, SingleServerView, Tracking};
 use headcount_base::derived_key::Derived;
 use headcount_config::EventClasses;
 use headcount_store::Observer;
+use smallvec::SmallVec;
 use std::sync::Arc;
 
 /// Publishes the events of the keyspace. Every node reports the commands that it executes, and the
@@ -27,6 +28,15 @@ impl Notifier {
     }
 }
 
+/// The name of a channel such as `__keyspace@0__:visits`.
+fn channel(prefix: &[u8], db: u16, subject: &[u8]) -> SmallVec<u8, 128> {
+    let mut channel = SmallVec::new();
+    for part in [prefix, itoa::Buffer::new().format(db).as_bytes(), b"__:", subject] {
+        channel.extend(part);
+    }
+    channel
+}
+
 impl Observer for Notifier {
     fn event(&self, _class: EventClasses, event: &'static str, db: u16, key: &[u8]) {
         if !self.pubsub.any() && !self.single_server.has_subscribers() {
@@ -34,13 +44,10 @@ impl Observer for Notifier {
         }
         let channels = self.config.get().notify_keyspace_events;
         if channels.has(EventClasses::KEYSPACE) {
-            self.publish(
-                &[format!("__keyspace@{db}__:").as_bytes(), key].concat(),
-                event.as_bytes(),
-            );
+            self.publish(&channel(b"__keyspace@", db, key), event.as_bytes());
         }
         if channels.has(EventClasses::KEYEVENT) {
-            self.publish(format!("__keyevent@{db}__:{event}").as_bytes(), key);
+            self.publish(&channel(b"__keyevent@", db, event.as_bytes()), key);
         }
     }
 

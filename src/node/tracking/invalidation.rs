@@ -7,6 +7,9 @@ use std::cell::OnceCell;
 /// The channel by which RESP2 clients receive invalidations that are redirected to them.
 const CHANNEL: &[u8] = b"__redis__:invalidate";
 
+/// Room for the invalidation of one key with a usual name.
+const USUAL_BYTES: usize = 128;
+
 /// An invalidation of keys, encoded at most once per protocol.
 pub(crate) struct Invalidation<'n> {
     /// The changed keys; `None` invalidates all keys.
@@ -39,7 +42,7 @@ impl<'n> Invalidation<'n> {
     }
 
     fn written(&self, protocol: Protocol, parts: usize, words: &[&[u8]]) -> Bytes {
-        let mut out = Vec::new();
+        let mut out = Vec::with_capacity(USUAL_BYTES);
         let mut writer = ReplyWriter::new(&mut out, protocol);
         writer.push(parts);
         words.iter().for_each(|word| writer.bulk(word));
