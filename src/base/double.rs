@@ -37,6 +37,9 @@ pub fn parse_f64(text: &[u8]) -> Option<f64> {
 /// Parses a bound of a range of scores, as C's `strtod` reads a C string: blanks may come first, a
 /// number out of range is an infinity, and an empty string is 0.
 pub fn parse_bound(text: &[u8]) -> Option<f64> {
+    if let Some(whole) = parse_u64(text) {
+        return Some(whole as f64);
+    }
     let text = text.split(|byte| *byte == 0).next()?;
     if text.is_empty() {
         return Some(0.0);
@@ -54,7 +57,8 @@ pub fn parse_bound(text: &[u8]) -> Option<f64> {
 /// Formats a double with up to 17 digits, as C's `%.17g` does. Redis replies so in ZSCAN of large
 /// sorted sets.
 pub fn format_f64_long(value: f64) -> DoubleText {
-    if !value.is_finite() || value == 0.0 {
+    // Both formats write a whole number of up to 17 digits as an integer.
+    if !value.is_finite() || value.abs() < 1e17 && is_whole(value) {
         return format_f64(value);
     }
     let mut text = Scientific(DoubleText::new());
@@ -84,6 +88,12 @@ pub fn format_f64_long(value: f64) -> DoubleText {
     out
 }
 
+/// Whether a double within the range of `i64` is an integer. Unlike `fract`, this calls no library.
+#[inline]
+fn is_whole(value: f64) -> bool {
+    value as i64 as f64 == value
+}
+
 fn round_hexadecimal(text: &str) -> Option<f64> {
     let rounded: ieee::Double = text.parse().ok()?;
     u64::try_from(rounded.to_bits()).ok().map(f64::from_bits)
@@ -98,7 +108,7 @@ pub fn format_f64(value: f64) -> DoubleText {
         DoubleText::from(if value > 0.0 { &b"inf"[..] } else { b"-inf" })
     } else if value == 0.0 {
         DoubleText::from(if value.is_sign_negative() { &b"-0"[..] } else { b"0" })
-    } else if value.abs() <= MAX_WRITTEN_AS_INTEGER && value.fract() == 0.0 {
+    } else if value.abs() <= MAX_WRITTEN_AS_INTEGER && is_whole(value) {
         DoubleText::from(itoa::Buffer::new().format(value as i64).as_bytes())
     } else {
         let mut text = DoubleText::new();

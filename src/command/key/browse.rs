@@ -127,7 +127,7 @@ fn scan(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     } else {
         scan(cursor)
     };
-    reply_page(&mut call.reply, next, &names, None);
+    reply_page(&mut call.reply, next, &names);
     Ok(())
 }
 

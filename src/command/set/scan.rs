@@ -18,7 +18,7 @@ pub(super) fn sscan(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         Some(set) => page(call.node, set, cursor, ScanOptions::of_members(call.args, 3)?),
         None => (0, Vec::new()),
     };
-    reply_page(&mut call.reply, next, &members, None);
+    reply_page(&mut call.reply, next, &members);
     Ok(())
 }
 

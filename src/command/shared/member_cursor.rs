@@ -5,9 +5,11 @@
 //! process, and any other one answers it with all members and ends the scan. Starting again instead
 //! would never end for a client whose requests go to the nodes in turn.
 
+use super::scan_options::{ScanOptions, reply_page_head};
 use headcount_base::hash::hash_name;
 use headcount_crdt::CURSOR_BITS;
 use headcount_node::Node;
+use headcount_resp::ReplyWriter;
 
 /// Number of bits that name the process. Cursors stay below 2⁵³, so that clients may hold them in a
 /// double.
@@ -32,4 +34,25 @@ pub(crate) fn page<T>(
         false => scan(0, usize::MAX),
     };
     (if next == 0 { 0 } else { signature << CURSOR_BITS | next }, members)
+}
+
+/// Replies with those members of a page that the options ask for. `write` writes a value.
+pub(crate) fn reply_with_values<T>(
+    reply: &mut ReplyWriter<'_>,
+    (next, mut members): (u64, Vec<(&[u8], T)>),
+    options: &ScanOptions<'_>,
+    write: impl Fn(&mut ReplyWriter<'_>, &T),
+) {
+    members.retain(|(name, _)| options.wants_name(name));
+    reply_page_head(
+        reply,
+        next,
+        if options.names_only { members.len() } else { 2 * members.len() },
+    );
+    for (name, value) in &members {
+        reply.bulk(name);
+        if !options.names_only {
+            write(reply, value);
+        }
+    }
 }

@@ -135,26 +135,17 @@ fn parse_count(text: &[u8]) -> Result<usize, CommandError> {
     Ok(usize::try_from(count).unwrap_or(usize::MAX))
 }
 
-/// Writes what follows a name in the reply of HSCAN or ZSCAN.
-type WriteValue<'w> = &'w dyn Fn(&mut ReplyWriter<'_>, &[u8]);
+/// Replies with a page of a scan: the next cursor, and the names.
+pub(crate) fn reply_page<N: AsRef<[u8]>>(reply: &mut ReplyWriter<'_>, next: u64, names: &[N]) {
+    reply_page_head(reply, next, names.len());
+    names.iter().for_each(|name| reply.bulk(name.as_ref()));
+}
 
-/// Replies with a page of a scan: the next cursor, and the names. If `value` is given, it writes
-/// what follows each name.
-pub(crate) fn reply_page<N: AsRef<[u8]>>(
-    reply: &mut ReplyWriter<'_>,
-    next: u64,
-    names: &[N],
-    value: Option<WriteValue<'_>>,
-) {
+/// Begins a page of a scan, whose `len` strings have to follow.
+pub(crate) fn reply_page_head(reply: &mut ReplyWriter<'_>, next: u64, len: usize) {
     reply.array(2);
     reply.bulk(itoa::Buffer::new().format(next).as_bytes());
-    reply.array(if value.is_some() { 2 * names.len() } else { names.len() });
-    for name in names {
-        reply.bulk(name.as_ref());
-        if let Some(value) = value {
-            value(reply, name.as_ref());
-        }
-    }
+    reply.array(len);
 }
 
 /// Parses a cursor like Redis 7.2, which uses C's `strtoul`: a sign and leading zeros are accepted,

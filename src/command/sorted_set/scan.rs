@@ -2,10 +2,9 @@
 
 use crate::shared::encoding::is_packed;
 use crate::shared::member_cursor;
-use crate::shared::scan_options::{ScanOptions, parse_cursor, reply_page};
+use crate::shared::scan_options::{ScanOptions, parse_cursor, reply_page_head};
 use crate::{Call, CommandError};
 use headcount_base::double::{format_f64, format_f64_long};
-use headcount_resp::ReplyWriter;
 
 /// Implements ZSCAN. A set that Redis would store as a listpack is returned in one page, whatever
 /// COUNT says, because clients rely on that. As in Redis, the scores of such a set are formatted in
@@ -14,22 +13,19 @@ pub(super) fn zscan(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let cursor = parse_cursor(&call.args[2])?;
     let Some(set) = call.keys.sorted(call.key(1))? else {
         // For a missing key, Redis does not even check the options.
-        reply_page::<&[u8]>(&mut call.reply, 0, &[], None);
+        reply_page_head(&mut call.reply, 0, 0);
         return Ok(());
     };
     let options = ScanOptions::of_scores(call.args, 3)?;
     let packed = is_packed(&set, &call.node.config());
-    let (next, mut names) = match packed {
-        true => (0, set.range(0..set.len()).map(|(name, _)| name).collect()),
+    let page = match packed {
+        true => (0, set.range(0..set.len()).collect()),
         false => member_cursor::page(call.node, cursor, options.count, |cursor, count| {
-            set.scan(cursor, count)
+            set.scan_scores(cursor, count)
         }),
     };
-    names.retain(|name| options.wants_name(name));
-    let score = |reply: &mut ReplyWriter<'_>, name: &[u8]| {
-        let score = set.score(name).unwrap_or_default();
-        reply.bulk(&if packed { format_f64(score) } else { format_f64_long(score) });
-    };
-    reply_page(&mut call.reply, next, &names, if options.names_only { None } else { Some(&score) });
+    member_cursor::reply_with_values(&mut call.reply, page, &options, |reply, score| {
+        reply.bulk(&if packed { format_f64(*score) } else { format_f64_long(*score) });
+    });
     Ok(())
 }

@@ -288,12 +288,6 @@ impl<V: Value<Series = ()>> Collection<V> {
     pub fn numbered(&self, number: usize) -> Option<&[u8]> {
         self.members.numbered(number).map(MemberRef::name)
     }
-
-    /// Returns the next cursor, which is 0 at the end, and about `count` members from `cursor` on.
-    /// As with SCAN, a member that exists during the whole scan is always returned.
-    pub fn scan(&self, cursor: u64, count: usize) -> (u64, Vec<&[u8]>) {
-        self.members.scan(cursor, count)
-    }
 }
 
 /// Compares the replicated state. It makes no difference whether expired members have been purged.

@@ -20,7 +20,7 @@ impl<V: Value> Packed<V> {
             return None;
         }
         let is_settled = |it: &DeltaTracking| !it.has_gap() && it.has_no_changes();
-        if !full.tracking.as_deref().is_none_or(is_settled) || Packed::is_too_long(full) {
+        if !full.tracking.as_deref().is_none_or(is_settled) || Packed::has_unpackable(full) {
             return None;
         }
         let mut packed = Packed::new(full.created, full.tracking.is_some());
@@ -52,15 +52,18 @@ impl<V: Value> Packed<V> {
         Some(packed)
     }
 
-    /// Whether the values of a collection are too long to be packed. Every drain and merge of a
-    /// full collection tries to pack it, and this finds out without decoding a member.
-    fn is_too_long(full: &Collection<V>) -> bool {
-        let values = full.members.iter().map(|member| member.value());
-        let mut lengths = values.map(|value| value.either(|it| it.bytes.len(), V::heap_bytes));
-        match V::IS_SEQUENCE {
-            true => lengths.sum::<usize>() > BLOCK_BYTES_MAX,
-            false => !V::PACKS_LONG_MEMBERS && lengths.any(|len| len >= usize::from(u8::MAX)),
+    /// Whether some member is too long to be packed, or has no packed form. Every drain and merge
+    /// of a full collection tries to pack it, and this finds out without decoding a member.
+    fn has_unpackable(full: &Collection<V>) -> bool {
+        let mut members = full.members.iter();
+        if V::IS_SEQUENCE {
+            let lengths = members.map(|it| it.value().either(|it| it.bytes.len(), V::heap_bytes));
+            return lengths.sum::<usize>() > BLOCK_BYTES_MAX;
         }
+        let is_long = |name: &[u8], value: &[u8]| name.len() + value.len() >= usize::from(u8::MAX);
+        !V::PACKS_LONG_MEMBERS
+            && members
+                .any(|it| it.value().left().is_none_or(|value| is_long(it.name(), value.bytes)))
     }
 
     /// Converts the collection into its full form.

@@ -8,6 +8,7 @@ use super::wire::{decode_member, encode_member};
 use super::{Tombstone, Value};
 use crate::GcCycle;
 use crate::wire::{Decoder, Encoder};
+use headcount_base::Scratch;
 use headcount_base::codec::{Malformed, Reader, put_bytes};
 use std::ops::Range;
 
@@ -69,16 +70,16 @@ impl TombstoneBlock {
     }
 
     pub(super) fn find(&self, position: u32, name: &[u8]) -> Option<TombstoneRecord<'_>> {
-        self.locate(position, name).map(|(_, record)| record)
+        self.locate(position, name).ok().map(|(_, record)| record)
     }
 
-    /// Adds the tombstone of a member that has none.
+    /// Adds a tombstone, or replaces that of the same member. Returns whether it is new.
     pub(super) fn insert<V: Value>(
         &mut self,
         (position, name): (u32, &[u8]),
         Tombstone { member, gc_cycle }: &Tombstone<V>,
         base_ms: u64,
-    ) {
+    ) -> bool {
         let (mut body, has_dots) = (Encoder::in_memory(base_ms), !member.dots().is_empty());
         body.varint(u64::from(gc_cycle.0) << 1 | u64::from(has_dots));
         if has_dots {
@@ -87,15 +88,20 @@ impl TombstoneBlock {
             body.bytes(name);
             member.value.encode(&mut body);
         }
-        let (body, end) = (body.finish(), self.bytes.len());
+        let (body, mut record) = (body.finish(), Scratch::new());
         debug_assert_eq!(TombstoneRecord { position, body: &body }.decode(base_ms).member, *member);
-        let later = self.located().find(|(_, it)| it.position > position);
-        let at = later.map_or(end, |(range, _)| range.start);
-        self.bytes.reserve_exact(size_of::<u64>() + body.len());
-        self.bytes.extend_from_slice(&position.to_le_bytes());
-        put_bytes(&mut self.bytes, &body);
-        self.bytes[at..].rotate_left(end - at);
+        record.extend_from_slice(&position.to_le_bytes());
+        put_bytes(&mut record, &body);
+        let old = self.locate(position, name).map_or_else(|at| at..at, |(range, _)| range);
+        let (before, end) = (self.len(), old.start + record.len());
+        let len = before - old.len() + record.len();
+        self.bytes.reserve_exact(len.saturating_sub(before));
+        self.bytes.resize(len.max(before), 0);
+        self.bytes.copy_within(old.end..before, end);
+        self.bytes[old.start..end].copy_from_slice(&record);
+        self.bytes.truncate(len);
         self.note(*gc_cycle);
+        old.is_empty()
     }
 
     pub(super) fn remove<V: Value>(
@@ -103,7 +109,7 @@ impl TombstoneBlock {
         (position, name): (u32, &[u8]),
         base_ms: u64,
     ) -> Option<Tombstone<V>> {
-        let (range, record) = self.locate(position, name)?;
+        let (range, record) = self.locate(position, name).ok()?;
         let tombstone = record.decode(base_ms);
         self.bytes.drain(range);
         if self.bytes.capacity() > 2 * self.bytes.len() + BYTES_MAX {
@@ -130,7 +136,7 @@ impl TombstoneBlock {
 
     /// Takes the second half out of a block that is too long. Returns it with its first position.
     pub(super) fn split_if_long(&mut self) -> Option<(u32, TombstoneBlock)> {
-        let first = self.records().next().filter(|_| self.len() > BYTES_MAX)?.position;
+        let first = (self.len() > BYTES_MAX).then(|| self.records().next())??.position;
         let mut later = self.located().filter(|(_, it)| it.position > first);
         let position = later.find(|(range, _)| range.end > self.len() / 2)?.1.position;
         drop(later);
@@ -147,9 +153,20 @@ impl TombstoneBlock {
         }
     }
 
-    fn locate(&self, position: u32, name: &[u8]) -> Option<(Range<usize>, TombstoneRecord<'_>)> {
-        let mut earlier = self.located().take_while(|(_, it)| it.position <= position);
-        earlier.find(|(_, it)| it.position == position && it.name() == name)
+    /// The tombstone of a member. If there is none, returns the offset at which it belongs.
+    fn locate(
+        &self,
+        position: u32,
+        name: &[u8],
+    ) -> Result<(Range<usize>, TombstoneRecord<'_>), usize> {
+        for (range, record) in self.located() {
+            if record.position > position {
+                return Err(range.start);
+            } else if record.position == position && record.name() == name {
+                return Ok((range, record));
+            }
+        }
+        Err(self.len())
     }
 
     /// The records, each with the range of its bytes.

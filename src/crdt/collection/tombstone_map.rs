@@ -136,11 +136,8 @@ impl<V: Value> TombstoneMap<V> {
         let new = || Blocks { base_ms: tombstone.member.max_stamp().ms(), ..Blocks::default() };
         let blocks = self.blocks.get_or_insert_with(|| new().into());
         let (base_ms, position) = (blocks.base_ms, scan_position(name));
-        blocks.count += blocks.edit(position, |block| {
-            let replaced = block.remove::<V>((position, name), base_ms);
-            block.insert((position, name), tombstone, base_ms);
-            usize::from(replaced.is_none())
-        });
+        let is_new = blocks.edit(position, |it| it.insert((position, name), tombstone, base_ms));
+        blocks.count += usize::from(is_new);
     }
 
     /// Adds the tombstones of all members of a table. Of two such tables, the smaller is encoded.

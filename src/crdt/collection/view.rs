@@ -1,9 +1,9 @@
 //! Reads a collection, whatever its layout.
 
-use super::{Collection, Compact, Packed, Value};
+use super::{Collection, Compact, Packed, PackedValue, Value};
 use crate::{Key, Tombstones, Write};
 use either::{Either, Left, Right, for_both as either};
-use headcount_base::Replica;
+use headcount_base::{Replica, Tag};
 use std::cell::OnceCell;
 
 /// A collection as a reader sees it.
@@ -73,6 +73,11 @@ impl<'a, V: Value> MembersView<'a, V> {
         either!(self.either(), members => members.get(member))
     }
 
+    /// The tag of the latest write of a member.
+    pub fn latest_tag(&self, member: &[u8]) -> Option<Tag> {
+        either!(self.either(), members => members.latest_tag(member))
+    }
+
     /// Whether the collection has a member that the replica `by` has added.
     pub fn has_added(&self, member: &[u8], by: Replica) -> bool {
         either!(self.either(), members => members.has_added(member, by))
@@ -113,18 +118,33 @@ impl<V: Value<Series = ()>> MembersView<'_, V> {
     /// A packed collection is scanned from its last position down. A removal moves the last member
     /// into the gap, so a member that was not returned yet only ever moves down. If the collection
     /// was packed or unpacked since the last call, the scan resumes near its beginning, and members
-    /// may be returned twice.
+    /// may be returned twice. The members of a packed sorted set move with their scores, so they
+    /// are all returned at once.
     pub fn scan(&self, cursor: u64, count: usize) -> (u64, Vec<&[u8]>) {
-        let packed = match self.either() {
-            Left(packed) => packed,
-            Right(members) => return members.scan(cursor, count.max(1)),
+        self.scan_with(cursor, count, |name, _| name)
+    }
+
+    /// As [`MembersView::scan`], and returns what `read` makes of each name and its stored value.
+    pub(crate) fn scan_with<'v, T>(
+        &'v self,
+        cursor: u64,
+        count: usize,
+        read: impl Fn(&'v [u8], Either<PackedValue<'v>, &'v V>) -> T,
+    ) -> (u64, Vec<T>) {
+        let (packed, count) = match self.either() {
+            Left(packed) => (packed, count.max(1)),
+            Right(all) => {
+                return all
+                    .members
+                    .scan_with(cursor, count.max(1), |it| read(it.name(), it.value()));
+            }
         };
         let top = match cursor {
-            0 => packed.len(),
-            cursor => usize::try_from(cursor).unwrap_or(usize::MAX).min(packed.len()),
+            1.. if !Packed::<V>::IS_RANKED => cursor.min(packed.len() as u64) as usize,
+            _ => packed.len(),
         };
-        let bottom = top.saturating_sub(count.max(1));
-        let members = (bottom..top).rev().filter_map(|position| packed.at(position)).collect();
-        (bottom as u64, members)
+        let bottom = if Packed::<V>::IS_RANKED { 0 } else { top.saturating_sub(count) };
+        let members = packed.values().take(top).skip(bottom);
+        (bottom as u64, members.map(|(name, value)| read(name, Left(value))).collect())
     }
 }

@@ -7,10 +7,20 @@ use either::{Either, Left, Right};
 impl MembersView<'_, Field> {
     /// The value of a field.
     pub fn get(&self, name: &[u8]) -> Option<StringValue<'_>> {
+        self.visible(name).map(StringValue::from)
+    }
+
+    /// The value of a field, before it is formatted.
+    pub fn visible(&self, name: &[u8]) -> Option<Visible<'_>> {
         match self.either() {
-            Left(hash) => Some(Visible::of_packed(hash.value(name)?).into()),
-            Right(hash) => Visible::of(hash.value(name)?).map(StringValue::from),
+            Left(hash) => hash.value(name).map(Visible::of_packed),
+            Right(hash) => Visible::of(hash.value(name)?),
         }
+    }
+
+    /// As [`MembersView::scan`], with the values of the fields.
+    pub fn scan_fields(&self, cursor: u64, count: usize) -> (u64, Vec<(&[u8], StringValue<'_>)>) {
+        self.scan_with(cursor, count, |name, field| (name, shown(field)))
     }
 
     /// All fields with their values.

@@ -13,6 +13,7 @@ mod view;
 mod wire;
 
 use super::ReplicaMap;
+use either::{Left, Right};
 use headcount_base::{Replica, Stamp, Tag};
 pub(crate) use order::ScoreOrder;
 pub use share::ScoreRule;
@@ -114,12 +115,10 @@ impl Score {
                 ScoreForm::Counted { replica: tag.replica, opened: tag.stamp, sum: to, seq: 1 };
             return;
         }
-        let counted = self.shares(|shares| cell_to(shares, tag, to));
-        match counted {
-            Some(cell) => self.change(|shares| {
-                shares.get_or_insert_with(tag.replica, ScoreShare::default).cell = cell;
-            }),
-            None => self.write(tag, to),
+        let mut is_counted = false;
+        self.change(|shares| is_counted = count_to(shares, tag, to).is_some());
+        if !is_counted {
+            self.write(tag, to);
         }
     }
 
@@ -132,7 +131,7 @@ impl Score {
     }
 
     fn digest_of(&self, seed: u64, part: impl Fn(&ScoreShare) -> Option<ScoreShare>) -> u64 {
-        let mut bytes = SmallVec::<u8, SHARE_BYTES>::new();
+        let mut bytes = SmallVec::<u8, { 4 * SHARE_BYTES }>::new();
         let mut note = |replica: Replica, share: &ScoreShare| {
             let Some(ScoreShare { base, cell }) = part(share) else { return };
             let [[high, low], [high_reset, low_reset]] =
@@ -151,18 +150,22 @@ impl Score {
             ];
             bytes.extend_from_slice_copy(numbers.map(u64::to_le_bytes).as_flattened());
         };
-        match self.0.only_share() {
-            Some((replica, share)) => note(replica, &share),
-            None => self.shares(|shares| {
-                shares.iter().for_each(|(replica, share)| note(replica, share));
-            }),
-        }
+        self.each_share().for_each(|(replica, share)| note(replica, &share));
         xxh3_64_with_seed(&bytes, seed)
     }
 
     /// The number of replicas that have a share.
     pub fn cell_count(&self) -> usize {
-        if self.0.only_share().is_some() { 1 } else { self.shares(ReplicaMap::len) }
+        self.each_share().len()
+    }
+
+    /// The shares of all replicas, in their order.
+    #[inline]
+    fn each_share(&self) -> impl ExactSizeIterator<Item = (Replica, ScoreShare)> {
+        match &self.0 {
+            ScoreForm::Shared(shares) => Left(shares.iter().map(|(replica, it)| (replica, *it))),
+            narrow => Right(narrow.only_share().into_iter()),
+        }
     }
 
     /// Calls `read` with the shares of all replicas, whichever form the score has.
@@ -273,18 +276,22 @@ fn total<'s>(
     Some(cells.fold(base.unwrap_or_default(), |sum, (_, share)| sum.plus(share.cell.value())))
 }
 
-/// The counter cell with which the replica of `tag` makes the score exactly `to`, if there is one.
-fn cell_to(shares: &ReplicaMap<ScoreShare>, tag: Tag, to: f64) -> Option<ScoreCell> {
-    if !is_sum(to) {
-        return None;
-    }
+/// Changes the counter cell of the replica of `tag` so that the score becomes exactly `to`. Returns
+/// `None`, and changes nothing, if no increment does that.
+fn count_to(shares: &mut ReplicaMap<ScoreShare>, tag: Tag, to: f64) -> Option<()> {
+    is_sum(to).then_some(())?;
     let by = DoubleDouble::of(to).minus(total(shares.iter()).unwrap_or_default());
-    let own = shares.get(tag.replica).copied().unwrap_or_default();
-    let cell = own.cell.plus(by, tag.stamp)?;
-    let mut after = shares.clone();
-    after.get_or_insert_with(tag.replica, ScoreShare::default).cell = cell;
-    let visible = total(after.iter()).map(DoubleDouble::round)?;
-    (visible.to_bits() == to.to_bits()).then_some(cell)
+    let before = shares.get(tag.replica).map(|share| share.cell);
+    let cell = before.unwrap_or_default().plus(by, tag.stamp)?;
+    shares.get_or_insert_with(tag.replica, ScoreShare::default).cell = cell;
+    if total(shares.iter()).is_some_and(|sum| sum.round().to_bits() == to.to_bits()) {
+        return Some(());
+    }
+    match before {
+        Some(cell) => shares.get_mut(tag.replica)?.cell = cell,
+        None => shares.retain(|replica, _| replica != tag.replica),
+    }
+    None
 }
 
 #[cfg(test)]

@@ -25,6 +25,9 @@ const LOW: u8 = 4;
 /// The bits from this one on have the base's rule.
 const RULE_SHIFT: u32 = 3;
 
+/// The number of shares for which room is reserved at once, if the set has so many writers.
+const USUAL_SHARES: usize = 3;
+
 impl Score {
     pub(super) fn pack_form(&self, out: &mut Packer<'_>) -> Option<u8> {
         match &self.0 {
@@ -63,11 +66,13 @@ impl Score {
     }
 
     /// The visible value of a score, packed or not. Returns `None` if nothing is live.
+    #[inline]
     pub fn visible(score: Either<PackedValue<'_>, &Score>) -> Option<f64> {
         score.either(|packed| Some(Score::of_packed(packed)), Score::get)
     }
 
     /// The visible score in a packed sorted set.
+    #[inline]
     pub fn of_packed(score: PackedValue<'_>) -> f64 {
         if score.kind == WRITTEN {
             return PackedValue::read_number(Reader::new(score.bytes));
@@ -118,6 +123,7 @@ fn unpack_shares(from: &Unpacker<'_>) -> ReplicaMap<ScoreShare> {
     let mut reader = from.reader();
     read_part(&mut reader);
     let mut shares = ReplicaMap::default();
+    shares.reserve(from.replicas().min(USUAL_SHARES));
     while let Ok(flags) = reader.byte() {
         let (mut share, mut replica) = (ScoreShare::default(), Replica::default());
         if flags & BASE != 0 {
@@ -140,6 +146,7 @@ fn unpack_shares(from: &Unpacker<'_>) -> ReplicaMap<ScoreShare> {
 }
 
 /// Reads what [`Packer::number_with_len`] wrote.
+#[inline]
 fn read_part(reader: &mut Reader<'_>) -> f64 {
     PackedValue::read_number(Reader::new(reader.bytes().unwrap_or_default()))
 }

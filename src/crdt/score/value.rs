@@ -4,10 +4,10 @@ use super::share::{ScoreCell, ScoreShare};
 use super::{Score, ScoreForm, ScoreOrder, restored, retired};
 use crate::wire::{Decoder, Encoder};
 use crate::{
-    Ages, Collection, FoldChange, Key, LocalContribution, LocalScore, Packer, ReplicaMap, Unpacker,
-    Value, Write,
+    Ages, Collection, FoldChange, Key, LocalContribution, LocalScore, Packer, Unpacker, Value,
+    Write,
 };
-use crate::{Counting, Mergeable, Packable};
+use crate::{Counting, Mergeable, Packable, PackedValue};
 use headcount_base::codec::Malformed;
 use headcount_base::{Replica, Stamp, Tag};
 
@@ -51,7 +51,9 @@ impl Mergeable for Score {
             return;
         }
         self.change(|mine| {
-            other.shares(|theirs| mine.merge_with(theirs, ScoreShare::merge));
+            for (replica, theirs) in other.each_share() {
+                mine.get_or_insert_with(replica, || theirs).merge(&theirs);
+            }
             if mine.has_folds() {
                 retired::reset_void_proposals(mine);
             }
@@ -67,10 +69,7 @@ impl Mergeable for Score {
     }
 
     fn max_stamp(&self) -> Stamp {
-        let stamps = |shares: &ReplicaMap<ScoreShare>| {
-            shares.iter().map(|(_, share)| share.max_stamp()).max()
-        };
-        self.shares(stamps).unwrap_or_default()
+        self.each_share().map(|(_, share)| share.max_stamp()).max().unwrap_or_default()
     }
 
     fn keep_writes_of(&mut self, is_kept: &dyn Fn(Replica) -> bool) {
@@ -82,7 +81,10 @@ impl Counting for Score {
     const COUNTS: bool = true;
 
     fn has_value(&self) -> bool {
-        self.get().is_some()
+        match &self.0 {
+            ScoreForm::Written { .. } | ScoreForm::Counted { .. } => true,
+            ScoreForm::Shared(shares) => shares.iter().any(|(_, share)| share.has_value()),
+        }
     }
 
     fn reset_expired(&mut self, at: Stamp) {
@@ -157,6 +159,8 @@ impl Counting for Score {
 }
 
 impl Packable for Score {
+    const SCORE_OF: Option<fn(PackedValue<'_>) -> f64> = Some(Score::of_packed);
+
     fn for_each_writer(&self, visit: &mut dyn FnMut(Replica)) {
         match &self.0 {
             ScoreForm::Written { tag: Tag { replica, .. }, .. }

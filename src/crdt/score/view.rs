@@ -16,14 +16,19 @@ impl MembersView<'_, Score> {
 
     /// The rank and the score of a member.
     pub fn rank(&self, member: &[u8]) -> Option<(usize, f64)> {
-        let score = self.score(member)?;
-        Some((self.all().index().rank(score, member), score))
+        match self.either() {
+            Left(set) => set.rank(member),
+            Right(set) => self.score(member).map(|score| (set.index().rank(score, member), score)),
+        }
     }
 
     /// The number of members for which `is_before` holds. All of these must precede all others in
     /// rank.
     pub fn partition_point(&self, is_before: impl Fn(f64, &[u8]) -> bool) -> usize {
-        self.all().index().partition_point(is_before)
+        match self.either() {
+            Left(set) => set.partition_point(is_before),
+            Right(set) => set.index().partition_point(is_before),
+        }
     }
 
     /// The members of these ranks, with their scores.
@@ -31,7 +36,15 @@ impl MembersView<'_, Score> {
         &self,
         ranks: Range<usize>,
     ) -> impl DoubleEndedIterator<Item = (&[u8], f64)> + ExactSizeIterator {
-        self.all().index().range(ranks)
+        match self.either() {
+            Left(set) => Left(set.range(ranks)),
+            Right(set) => Right(set.index().range(ranks)),
+        }
+    }
+
+    /// As [`MembersView::scan`], with the scores of the members.
+    pub fn scan_scores(&self, cursor: u64, count: usize) -> (u64, Vec<(&[u8], f64)>) {
+        self.scan_with(cursor, count, |name, score| (name, Score::visible(score).unwrap_or(0.0)))
     }
 
     /// The members with their scores, in no particular order.

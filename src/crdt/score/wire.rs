@@ -1,7 +1,7 @@
 //! Binary encoding of scores, for peers and for the disk.
 
 use super::share::{ScoreBase, ScoreCell, ScoreShare};
-use super::{DoubleDouble, Score, ScoreRule};
+use super::{DoubleDouble, Score, ScoreForm, ScoreRule};
 use crate::ReplicaMap;
 use crate::wire::{Decoder, Encoder, flag_if};
 use headcount_base::Stamp;
@@ -21,6 +21,8 @@ const LOW: u8 = 16;
 
 /// The minimum length of an encoded share: its replica and flags, which may announce nothing more.
 const SHARE_BYTES_MIN: usize = 1;
+/// The number of shares for which room is reserved before they have been read.
+const RESERVED_MAX: usize = 4;
 /// Whole numbers up to this magnitude are exact as doubles, and are written as varints.
 const WHOLE_MAX: f64 = (1u64 << 53) as f64;
 /// The marker before a double that is not written as a varint.
@@ -28,29 +30,35 @@ const ANY_DOUBLE: u64 = 1;
 
 impl Score {
     pub(crate) fn encode(&self, out: &mut Encoder) {
-        self.shares(|shares| {
-            out.varint(shares.len() as u64);
-            for (replica, share) in shares.iter() {
-                let (base, cell) = (&share.base, &share.cell);
-                let sums = [cell.sum, cell.sum_reset].map(DoubleDouble::parts);
-                let flags = flag_if(base.stamp != Stamp::NEVER || base.score.is_some(), BASE)
-                    | flag_if(base.is_reset(), NO_SCORE)
-                    | flag_if(cell.exists(), CELL)
-                    | flag_if(cell.seq_reset > 0, RESET)
-                    | flag_if(sums.iter().any(|(_, low)| low.to_bits() != 0), LOW);
-                out.replica_and(replica, flags, SHARE_BITS);
-                encode_share(out, share, flags);
-            }
-        });
+        let shares = self.each_share();
+        out.varint(shares.len() as u64);
+        for (replica, share) in shares {
+            let (base, cell) = (&share.base, &share.cell);
+            let sums = [cell.sum, cell.sum_reset].map(DoubleDouble::parts);
+            let flags = flag_if(base.stamp != Stamp::NEVER || base.score.is_some(), BASE)
+                | flag_if(base.is_reset(), NO_SCORE)
+                | flag_if(cell.exists(), CELL)
+                | flag_if(cell.seq_reset > 0, RESET)
+                | flag_if(sums.iter().any(|(_, low)| low.to_bits() != 0), LOW);
+            out.replica_and(replica, flags, SHARE_BITS);
+            encode_share(out, &share, flags);
+        }
     }
 
     pub(crate) fn decode(from: &mut Decoder<'_>) -> Result<Score, Malformed> {
-        let mut shares = ReplicaMap::default();
-        for _ in 0..from.reader().count(SHARE_BYTES_MIN)? {
+        let (mut shares, count) = (ReplicaMap::default(), from.reader().count(SHARE_BYTES_MIN)?);
+        for at in 0..count {
             let (replica, flags) = from.replica_and(SHARE_BITS)?;
-            shares.push(replica, decode_share(from, flags)?)?;
+            let share = decode_share(from, flags)?;
+            if count == 1
+                && let Some(form) = ScoreForm::narrow(replica, &share)
+            {
+                return Ok(Score(form));
+            }
+            shares.reserve((count - at).min(RESERVED_MAX));
+            shares.push(replica, share)?;
         }
-        Ok(Score::of(shares))
+        Ok(Score(ScoreForm::Shared(shares)))
     }
 }
 
@@ -142,7 +150,7 @@ fn decode_sum(from: &mut Decoder<'_>, flags: u8) -> Result<DoubleDouble, Malform
 
 /// Writes whole numbers as zigzag varints, which are short for small numbers of either sign.
 fn encode_double(out: &mut Encoder, value: f64) {
-    let is_whole = value.abs() <= WHOLE_MAX && value.fract() == 0.0;
+    let is_whole = value.abs() <= WHOLE_MAX && value as i64 as f64 == value;
     if is_whole && value.to_bits() != (-0.0f64).to_bits() {
         let whole = value as i64;
         out.varint((((whole << 1) ^ (whole >> 63)) as u64) << 1);

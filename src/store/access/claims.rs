@@ -118,7 +118,7 @@ impl Claimant<'_> {
             return;
         }
         for member in set.iter().take(RING_CLAIMS) {
-            if let Some(tag) = set.all().latest_tag(member) {
+            if let Some(tag) = set.latest_tag(member) {
                 self.claim(ClaimKind::Pop, tag, &[member]);
             }
         }

@@ -10,7 +10,7 @@ use crate::scope::Keys;
 use headcount_base::Replica;
 use headcount_base::decimal::Decimal;
 use headcount_crdt::MembersView;
-use headcount_crdt::{Field, MemberDeadline, StringParts, Visible};
+use headcount_crdt::{Field, MemberDeadline, StringParts};
 
 /// A hash as a reader sees it.
 pub type HashView<'a> = MembersView<'a, Field>;
@@ -97,8 +97,7 @@ impl HashEdit<'_> {
             EditTarget::Members(hash) => {
                 let way = {
                     let view = MembersView::of(hash);
-                    let visible = view.all().value(name).and_then(Visible::of);
-                    StringParts::difference_to(visible.as_ref(), &number, to.as_bytes())
+                    StringParts::difference_to(view.visible(name).as_ref(), &number, to.as_bytes())
                 };
                 let Some((by, is_shown)) = way else { return Err(AccessError::NotFloat) };
                 if !by.is_zero() || !is_shown {

@@ -120,7 +120,7 @@ impl RecordedKeys<'_> {
         if !self.keyspace.has_peers() {
             return Some(Trim::Remove);
         }
-        let changed_ms = hash.all().latest_tag(field)?.stamp.ms();
+        let changed_ms = hash.latest_tag(field)?.stamp.ms();
         // A node that is away may have repeated one of the minute's increments with ONCE.
         let tokens_end_ms = at_ms + MINUTE_MS + self.keyspace.recording.token_retention_ms();
         let is_final = match confirmation {

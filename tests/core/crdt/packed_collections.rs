@@ -4,7 +4,8 @@ use headcount_base::{Replica, Stamp, Tag};
 use headcount_crdt::wire::{Decoder, Encoder};
 use headcount_crdt::{
     Collection, Compact, DeadlineRegister, DecodedState, Delta, Field, MemberDeadline,
-    MemberRemoval, Members, Merged, Packed, Score, StreamPart, Tombstones, Value, Visible, Write,
+    MemberRemoval, Members, MembersView, Merged, Packed, Score, StreamPart, Tombstones, Value,
+    Visible, Write,
 };
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
@@ -52,6 +53,9 @@ trait Edited: Value {
     fn count(_: &mut Compact<Self>, _: &Write, _name: &[u8], _by: i8) -> bool {
         false
     }
+
+    /// Checks the reads that only this type has.
+    fn compare(_: &Compact<Self>, _: &Collection<Self>) {}
 }
 
 impl Edited for () {
@@ -108,6 +112,19 @@ impl Edited for Score {
             1 => self.write(tag, -0.0),
             2 => self.write(tag, 1e300),
             _ => self.count_to(tag, self.get().unwrap_or(0.0) + f64::from(by)),
+        }
+    }
+
+    fn compare(compact: &Compact<Score>, full: &Collection<Score>) {
+        let (view, index) = (MembersView::of(compact), full.index());
+        for ranks in [0..usize::MAX, 1..3, 2..2, 9..12] {
+            assert!(view.range(ranks.clone()).eq(index.range(ranks.clone())));
+            assert!(view.range(ranks.clone()).rev().eq(index.range(ranks).rev()));
+        }
+        for (rank, (name, score)) in index.range(0..full.len()).enumerate() {
+            assert_eq!(view.rank(name), Some((rank, score)));
+            let is_before = |other: f64, _: &[u8]| other < score;
+            assert_eq!(view.partition_point(is_before), index.partition_point(is_before));
         }
     }
 }
@@ -203,6 +220,7 @@ impl<V: Edited> Nodes<V> {
         assert_eq!(compact.len(), full.len());
         assert_eq!(compact.digest(), full.digest());
         assert_eq!(compact.has_member_tombstones(), full.has_member_tombstones());
+        V::compare(compact, full);
         let Compact::Packed(packed) = compact else { return };
         let names = full.names();
         let all: BTreeSet<&[u8]> = names.iter().map(|name| &**name).collect();

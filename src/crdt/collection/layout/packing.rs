@@ -1,12 +1,16 @@
 //! How the values of members are turned into bytes.
 
-use super::{Packer, Unpacker};
+use super::{PackedValue, Packer, Unpacker};
 use crate::wire::{Decoder, Encoder};
 use headcount_base::Replica;
 use headcount_base::codec::Malformed;
 
 /// The value of a member as bytes: encoded for peers and the disk, and packed in memory.
 pub trait Packable: Default {
+    /// Reads the score from a packed value, if users see the members in the order of their scores.
+    /// A [`Packed`](super::Packed) collection then keeps that order.
+    const SCORE_OF: Option<fn(PackedValue<'_>) -> f64> = None;
+
     /// Visits the replicas whose parts a value with increments has, so that a layout can number
     /// them. After a fold, some of them have no dot in the member.
     fn for_each_writer(&self, _visit: &mut dyn FnMut(Replica)) {}

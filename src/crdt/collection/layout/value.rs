@@ -61,7 +61,7 @@ impl<'p> Packer<'p> {
     /// Writes a number as the last part of a value. Integers take few bytes, other numbers eight.
     pub(crate) fn number(&mut self, number: f64) {
         const SHORT: f64 = (1u64 << 47) as f64;
-        let is_short = number.trunc() == number && number.abs() < SHORT;
+        let is_short = number as i64 as f64 == number && number.abs() < SHORT;
         if is_short && !(number == 0.0 && number.is_sign_negative()) {
             put_signed(self.out, number as i64);
         } else {
@@ -81,6 +81,11 @@ impl<'p> Packer<'p> {
 impl<'p> Unpacker<'p> {
     pub(crate) fn reader(&self) -> Reader<'p> {
         Reader::new(self.value.bytes)
+    }
+
+    /// The number of replicas that have written the collection.
+    pub(crate) fn replicas(&self) -> usize {
+        self.header.replicas.len()
     }
 
     pub(crate) fn tag(&self, reader: &mut Reader<'_>) -> Tag {
@@ -126,6 +131,7 @@ impl<'a> PackedValue<'a> {
     }
 
     /// Reads the number that is the last part of a value.
+    #[inline]
     pub(crate) fn read_number(mut reader: Reader<'_>) -> f64 {
         match <[u8; 8]>::try_from(reader.rest()) {
             Ok(bytes) => f64::from_le_bytes(bytes),

@@ -17,10 +17,12 @@
 //! A collection leaves this form if it grows beyond 128 members (a stream beyond 32), if a member
 //! is longer than about 200 bytes, or if a list is longer than 8 kB in all. It also leaves the form
 //! while it has a tombstone or a causal gap, or if more than 63 replicas have written it. Members
-//! are found by a linear search, which is faster than a table for so few.
+//! are found by a linear search, which is faster than a table for so few. Those of a sorted set
+//! are stored in the order of their ranks ([`ranked`]).
 
 mod counts;
 mod header;
+mod ranked;
 mod records;
 mod sequence;
 

@@ -56,7 +56,7 @@ impl<V: Value> Packed<V> {
         }
         self.put_record(span, &record);
         self.note_deadline(member.deadline_ms());
-        Ok(Some(position))
+        Ok(Some(if Self::IS_RANKED { self.move_to_rank(position) } else { position }))
     }
 
     /// Removes a member and leaves no tombstone; returns whether it existed.
@@ -77,7 +77,7 @@ impl<V: Value> Packed<V> {
             let (record, end) = PackedRecord::at(&self.block, at);
             if self.deadline_of(record).is_some_and(|at_ms| at_ms <= now_ms) {
                 visit(record.name());
-                // The removal moves the last member to this offset, so the search continues here.
+                // The removal moves a later member to this offset, so the search continues here.
                 self.remove_record(at..end);
                 expired += 1;
             } else {
@@ -89,8 +89,8 @@ impl<V: Value> Packed<V> {
     }
 
     pub(in crate::collection) fn remove_record(&mut self, span: Range<usize>) {
-        // The last member moves into the gap, as in a table, so that scans miss no member.
-        let last = if V::IS_SEQUENCE { None } else { self.records().last() };
+        // Unless the order matters, the last member moves into the gap, so that scans miss none.
+        let last = if V::IS_SEQUENCE || Self::IS_RANKED { None } else { self.records().last() };
         let (last, len) = (last.map_or(0, |record| record.len()), self.end());
         self.block[MEMBERS] -= 1;
         self.put_only_changed(None);
@@ -144,7 +144,10 @@ impl<V: Value> Packed<V> {
 
     /// Gives a collection without members these `len` records.
     pub(in crate::collection) fn fill(&mut self, records: &[u8], len: usize) {
-        self.block.append(records);
+        match Self::IS_RANKED {
+            true => self.block.append(&Self::sorted(records, len)),
+            false => self.block.append(records),
+        }
         self.block[MEMBERS] = len as u8;
     }
 

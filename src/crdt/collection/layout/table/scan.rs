@@ -24,13 +24,13 @@ pub(crate) fn scan_position(name: &[u8]) -> u32 {
 impl<V: Value> MemberTable<V> {
     /// The position in scan order that follows the block of a position.
     pub(crate) fn block_end(&self, position: u32) -> u64 {
-        self.block_at(position.into()).1
+        self.block_at(position.into()).1.end
     }
 
     /// The position at which a step of a scan ends: that after the block, or after its next long
     /// member. The members of one block may be too long for one frame.
     pub(crate) fn step_end(&self, from: u32) -> u64 {
-        let (block, end) = self.block_at(from.into());
+        let (block, Range { end, .. }) = self.block_at(from.into());
         let members = block.into_iter().flat_map(|it| it.iter(&self.header));
         let long = members.filter(|member| member.spilled_bytes() > LONG_MEMBER_BYTES);
         let positions = long.map(|member| order(hash_name(member.name())));
@@ -46,37 +46,49 @@ impl<V: Value> MemberTable<V> {
     /// Returns the next cursor, which is 0 at the end, and about `count` members from `cursor` on.
     /// As with SCAN, a member that exists during the whole scan is always returned.
     pub(crate) fn scan(&self, cursor: u64, count: usize) -> (u64, Vec<&[u8]>) {
-        let (mut from, mut found) = (cursor, Vec::new());
-        while from < END && found.len() < count {
-            let (block, end) = self.block_at(from);
-            let names = block.into_iter().flat_map(|block| block.iter(&self.header));
-            let names = names.map(|member| (order(hash_name(member.name())), member.name()));
-            let sorted_to = found.len();
-            found.extend(names.filter(|(order, _)| *order >= from));
-            found[sorted_to..].sort_unstable();
-            from = end;
-        }
-        // A cursor cannot separate members with the same position in scan order, so they are
-        // returned together.
-        let last = count.checked_sub(1).and_then(|last| found.get(last)).map(|(order, _)| *order);
-        let returned =
-            last.map_or(found.len(), |last| found.partition_point(|(at, _)| *at <= last));
-        if let Some((order, _)) = found.get(returned) {
-            from = *order;
-        }
-        let names = found.into_iter().take(returned).map(|(_, name)| name).collect();
-        (if from < END { from } else { 0 }, names)
+        self.scan_with(cursor, count, MemberRef::name)
     }
 
-    /// The block that covers a position in scan order, and the position at which the next block
-    /// begins.
-    fn block_at(&self, order: u64) -> (Option<&MemberBlock<V>>, u64) {
+    /// As [`MemberTable::scan`], and returns what `read` makes of each member.
+    pub(crate) fn scan_with<'a, T>(
+        &'a self,
+        cursor: u64,
+        count: usize,
+        read: impl Fn(MemberRef<'a, V>) -> T,
+    ) -> (u64, Vec<T>) {
+        let (mut from, mut found) = (cursor, Vec::with_capacity(count.min(self.len)));
+        while from < END && found.len() < count {
+            let (block, Range { start, end }) = self.block_at(from);
+            let (members, wanted) =
+                (block.into_iter().flat_map(|it| it.iter(&self.header)), count - found.len());
+            // Only a block that is returned in part needs the hashes of its members.
+            if from == start && block.is_none_or(|it| it.len() <= wanted) {
+                members.for_each(|member| found.push(read(member)));
+                from = end;
+                continue;
+            }
+            let members = members.map(|member| (order(hash_name(member.name())), member));
+            let mut rest: Vec<_> = members.filter(|(at, _)| *at >= from).collect();
+            rest.sort_unstable_by_key(|(at, _)| *at);
+            // A cursor cannot separate members with the same position in scan order, so they are
+            // returned together.
+            let last = rest.get(wanted - 1).map_or(END, |(at, _)| *at);
+            let (taken, left) = rest.split_at(rest.partition_point(|(at, _)| *at <= last));
+            found.extend(taken.iter().map(|(_, member)| read(*member)));
+            from = left.first().map_or(end, |(at, _)| *at);
+        }
+        (if from < END { from } else { 0 }, found)
+    }
+
+    /// The block that covers a position in scan order, and all positions that it covers.
+    fn block_at(&self, order: u64) -> (Option<&MemberBlock<V>>, Range<u64>) {
         let at = self.block_of(order.reverse_bits() >> (u64::BITS - CURSOR_BITS));
         let (blocks, all) = (self.blocks.len(), self.blocks.len().next_power_of_two());
         // A block that has not been split in this round covers twice the range of the others.
         let is_split = at + all / 2 < blocks || at >= all / 2;
         let part = END / if is_split { all } else { all / 2 } as u64;
-        (self.blocks.get(at), (order / part + 1) * part)
+        let start = order & !(part - 1);
+        (self.blocks.get(at), start..start + part)
     }
 
     /// An exclusive upper bound of the members' numbers. Some numbers have no member.
