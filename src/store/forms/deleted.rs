@@ -28,9 +28,11 @@ impl State {
         if is_planted!(DelWritesBase) {
             return None;
         }
+        let positive = |value: i64| u64::try_from(value).ok().filter(|added| *added > 0);
         let (created, added) = match self {
-            State::Rising { counter, created } => {
-                (*created, u64::try_from(counter.value()).ok().filter(|added| *added > 0)?)
+            State::Rising { counter, created } => (*created, positive(counter.value())?),
+            State::ExpiringRising { count, .. } => {
+                (ShortStamp::new(self.created())?, positive(count.count.value())?)
             }
             State::String(string) => (ShortStamp::new(string.stamp())?, 0),
             _ => return None,

@@ -69,10 +69,11 @@ impl Entry {
             DecodedState::Count(Count { id, deadline, created, cells }) => {
                 let known = self.state.created();
                 (*created <= known && is_same(self, *id, deadline)).then_some(())?;
-                *has_changed = match self.state.in_place()? {
-                    State::MergedRising { count, .. } => count.raise(known, cells, me)?,
-                    State::Merged { count, .. } => count.raise(known, cells, me)?,
-                    _ => return None,
+                *has_changed = if let Some(count) = self.state.merged_rising_mut() {
+                    count.raise(known, cells, me)?
+                } else {
+                    let State::Merged { count, .. } = self.state.in_place()? else { return None };
+                    count.raise(known, cells, me)?
                 };
                 Some(())
             }
@@ -125,10 +126,10 @@ impl Entry {
         }
         // Usually only a cell has changed, and the allocation can be used again.
         if before == (count.deadline, count.created)
-            && let Some(State::MergedRising { count: known, .. }) = self.state.in_place()
+            && let Some(known) = self.state.merged_rising_mut()
             && let Some(merged) = MergedRising::of(count.created, &count.cells, context.me)
         {
-            **known = merged;
+            *known = merged;
         } else {
             self.set_compacted(Compacted::of_count(&count, context.me)?);
         }

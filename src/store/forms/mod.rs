@@ -2,6 +2,7 @@
 //! value in one of these forms, which `state` lists and `form` explains:
 //!
 //! - counters: `rising_counter`, `own_count`, `merged_count`, `based_count`, `packed_number`;
+//! - counters with a deadline: `expiring_count`;
 //! - strings: `stamped_string`, `growing_string`, `updated_string`;
 //! - tombstones of both: `deleted`;
 //! - collections: `collection`, and `long_list` for long lists on a node without peers;
@@ -19,8 +20,10 @@
 //! | state | bytes |
 //! |---|---|
 //! | a counter that one node has incremented | none |
+//! | the same with a deadline | 16 |
 //! | a counter that one node has incremented and decremented | 24 |
 //! | a counter of about three nodes that was never set | 32, or 48 after a decrement here |
+//! | the same with a deadline | 40, or 80 after a decrement here |
 //! | an integer that one node has set and then incremented | 40 |
 //! | a string | 8, and its bytes |
 //! | a string over 4 kB, or over 256 bytes and changed in place | 40, and its buffer |
@@ -43,6 +46,7 @@ mod deleted;
 mod edit_string;
 mod emptied;
 mod entry;
+mod expiring_count;
 mod extras;
 mod flags;
 mod form;

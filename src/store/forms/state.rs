@@ -5,6 +5,7 @@ use super::counted::Counted;
 use super::deleted::{Deleted, DeletedString};
 use super::emptied::EmptiedMembers;
 use super::entry::NEVER_EXPIRES;
+use super::expiring_count::{ExpiringCount, ShortDeadline};
 use super::form::Form;
 use super::growing_string::GrowingString;
 use super::merged_count::{MergedAny, MergedRising};
@@ -43,6 +44,10 @@ macro_rules! state {
             OwnCount(Box<OwnCount>),
             MergedRising { count: Box<MergedRising>, created: ShortStamp },
             Merged { count: Box<MergedAny>, created: ShortStamp },
+            /// `Rising` with the deadline of its entry. Only the entry converts between the two.
+            ExpiringRising { count: Box<ExpiringCount<RisingCounter>>, deadline: ShortDeadline },
+            /// The same for `MergedRising`.
+            ExpiringMerged { count: Box<ExpiringCount<MergedRising>>, deadline: ShortDeadline },
             Based(Box<BasedCount>),
             Short { number: Box<ShortNumber>, created: ShortStamp },
             Packed(PackedNumber),
@@ -69,6 +74,8 @@ macro_rules! state {
                     State::OwnCount($form) => $result,
                     State::MergedRising { count: $form, .. } => $result,
                     State::Merged { count: $form, .. } => $result,
+                    State::ExpiringRising { count: $form, .. } => $result,
+                    State::ExpiringMerged { count: $form, .. } => $result,
                     State::Based($form) => $result,
                     State::Short { number: $form, .. } => $result,
                     State::Packed($form) => $result,
@@ -207,6 +214,8 @@ impl State {
             | State::MergedRising { created, .. }
             | State::Short { created, .. }
             | State::Merged { created, .. } => created.stamp(),
+            State::ExpiringRising { count, deadline } => count.times(*deadline).created,
+            State::ExpiringMerged { count, deadline } => count.times(*deadline).created,
             _ => Stamp::NEVER,
         }
     }
@@ -247,6 +256,7 @@ impl State {
         matches!(
             self,
             State::Rising { .. }
+                | State::ExpiringRising { .. }
                 | State::OwnCount(_)
                 | State::Based(_)
                 | State::Short { .. }

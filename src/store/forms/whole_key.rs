@@ -124,7 +124,10 @@ impl Entry {
     }
 
     pub(crate) fn is_merged_count(&self) -> bool {
-        matches!(*self.state, State::MergedRising { .. } | State::Merged { .. })
+        matches!(
+            *self.state,
+            State::MergedRising { .. } | State::Merged { .. } | State::ExpiringMerged { .. }
+        )
     }
 
     /// Takes the delta for the next batch. Of a collection, it has only the members that this node

@@ -87,6 +87,39 @@ fn a_counter_that_three_nodes_increment_takes_32_bytes_on_the_heap() {
     assert_eq!(keys.add(key(), -1), Ok(14_999));
 }
 
+#[test]
+fn the_deadline_of_a_counter_needs_no_box_of_its_own() {
+    let mut mesh = Mesh::new();
+    let check = |mesh: &mut Mesh, bytes: usize, sum: &[u8], expires_at_ms: Option<u64>| {
+        assert_eq!(heap_bytes(mesh), [bytes; 3]);
+        for node in 0..3 {
+            let keys = open(mesh, node);
+            assert_eq!(keys.string(key()).ok().flatten().as_deref(), Some(sum));
+            assert_eq!(keys.deadline(key()), Ok(Some(expires_at_ms)));
+        }
+    };
+    let at_ms = START_MS + 86_400_000;
+    for (sum, at_ms) in [(b"1", at_ms), (b"2", at_ms + 1)] {
+        assert!(open(&mesh, 0).add(key(), 1).is_ok());
+        assert!(open(&mesh, 0).set_deadline(key(), Some(at_ms)));
+        check(&mut mesh, 16, sum, Some(at_ms));
+        mesh.now_ms += 60_000;
+    }
+    // A deadline in ten years is too far from the counter's creation.
+    let late_ms = START_MS + 3_650 * 86_400_000;
+    assert!(open(&mesh, 0).set_deadline(key(), Some(late_ms)));
+    check(&mut mesh, 32, b"2", Some(late_ms));
+    for (node, sum) in [(1, b"3"), (2, b"4"), (1, b"5")] {
+        assert!(open(&mesh, node).add(key(), 1).is_ok());
+        assert!(open(&mesh, node).set_deadline(key(), Some(at_ms + node as u64)));
+        check(&mut mesh, 40, sum, Some(at_ms + node as u64));
+    }
+    assert_eq!(mesh.nodes[2].open(key(), Mode::Shared, mesh.now_ms).add(key(), 1), Ok(6));
+    check(&mut mesh, 40, b"6", Some(at_ms + 1));
+    assert!(open(&mesh, 2).set_deadline(key(), None));
+    check(&mut mesh, 64, b"6", None);
+}
+
 /// Returns what MEMORY USAGE reports after some writes of a node with a log and without peers.
 fn bytes_after(first: impl Fn(&mut Keys<'_>), second: impl Fn(&mut Keys<'_>)) -> usize {
     let keyspace = Keyspace::new(1, Replica { node: 1, epoch: 1 }, ChangeHistory::Logged, START_MS);

@@ -17,6 +17,9 @@ impl Entry {
             StateStorage::Inline(State::String(string)) => {
                 string.suffix().first_chunk().map_or(NEVER_EXPIRES, |ms| u64::from_le_bytes(*ms))
             }
+            StateStorage::Inline(
+                State::ExpiringRising { deadline, .. } | State::ExpiringMerged { deadline, .. },
+            ) => deadline.expires_at_ms(),
             StateStorage::Inline(_) => NEVER_EXPIRES,
             StateStorage::WithDeadline(boxed) => boxed.0.ms,
             StateStorage::WithWindow(boxed) => boxed.0.expires_at_ms(),
@@ -47,7 +50,9 @@ impl Entry {
         me: Replica,
     ) -> bool {
         match &self.state.0 {
-            StateStorage::Inline(_) if !self.flags.has(SHARES_STRING_STAMP) => {
+            StateStorage::Inline(state)
+                if !state.holds_times() && !self.flags.has(SHARES_STRING_STAMP) =>
+            {
                 id == Tag::NEVER && *deadline == DeadlineRegister::default()
             }
             _ => self.id() == id && self.deadline(me) == *deadline,

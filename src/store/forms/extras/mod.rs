@@ -2,13 +2,16 @@
 //!
 //! A deadline is stored with its stamp and its writer, which decide between nodes. A string of up
 //! to 4 kB has its deadline after its bytes. That takes 8 bytes if one SET has written both, and
-//! otherwise 16 or 18. Any other state moves into a box of 32 bytes together with its deadline.
-//! Rare cases, such as tombstones of several GC cycles, need a box of 56 bytes.
+//! otherwise 16 or 18. A counter that only rises holds its deadline too (`expiring_count`). Any
+//! other state moves into a box of 32 bytes together with its deadline. Rare cases, such as
+//! tombstones of several GC cycles, need a box of 56 bytes.
 
 mod entry;
 
 use super::entry::NEVER_EXPIRES;
+use super::expiring_count::{CounterTimes, PackedTimes};
 use super::later_window::{LaterWindow, Window};
+use super::merged_count::MergedRising;
 use super::smallest_form::named_writer;
 use super::stamped_string::StampedString;
 use super::state::State;
@@ -79,8 +82,8 @@ impl Default for StampedDeadline {
 }
 
 /// The state of an entry and its [`Extras`]; dereferences to the state. If all extras have their
-/// default values, the state is stored inline. So is a [`State::String`] that has only a deadline,
-/// which is in its suffix. Otherwise, a box holds both.
+/// default values, the state is stored inline. So are a string and a counter that hold their
+/// deadline themselves. Otherwise, a box holds both.
 #[derive(Debug)]
 pub(crate) struct StateAndExtras(StateStorage);
 
@@ -111,6 +114,20 @@ impl Extras {
         let Window { id: (stamp, replica), set_at, expires_at_ms: ms } = window.get();
         let id = CompactId { stamp: stamp.0.to_le_bytes(), replica };
         Extras { deadline: StampedDeadline { ms, stamp: set_at }, id, ..Extras::default() }
+    }
+
+    /// The times of a counter that was `created`, if they fit, and the extras are only a deadline.
+    #[inline]
+    fn counter_times(&self, created: Stamp) -> Option<PackedTimes> {
+        let StampedDeadline { ms: expires_at_ms, stamp: set_at } = self.deadline;
+        self.has_only_deadline().then_some(())?;
+        PackedTimes::of(CounterTimes { created, set_at, expires_at_ms })
+    }
+
+    #[inline]
+    fn of_times(times: CounterTimes) -> Extras {
+        let deadline = StampedDeadline { ms: times.expires_at_ms, stamp: times.set_at };
+        Extras { deadline, ..Extras::default() }
     }
 
     /// Stores the deadline in the suffix of a string: its time, its stamp and its writer. The
@@ -186,17 +203,21 @@ impl StateAndExtras {
         self.take()
     }
 
-    /// The state, to be changed in place. Returns `None` for a string that may hold the deadline,
+    /// The state, to be changed in place. Returns `None` for a form that may hold the deadline,
     /// which an assignment would lose: [`StateAndExtras::set`] replaces every form.
     #[inline]
     pub(crate) fn in_place(&mut self) -> Option<&mut State> {
-        match &mut self.0 {
-            StateStorage::Inline(State::String(_)) => None,
-            StateStorage::Inline(state) => Some(state),
-            StateStorage::WithDeadline(boxed) => Some(&mut boxed.1),
-            StateStorage::WithWindow(boxed) => Some(&mut boxed.1),
-            StateStorage::WithAll(boxed) => Some(&mut boxed.1),
-            StateStorage::WithSuperseded(boxed) => Some(&mut boxed.1),
+        let state = self.state_mut();
+        (!matches!(state, State::String(_)) && !state.holds_times()).then_some(state)
+    }
+
+    /// The cells of a counter of several replicas that this one has never decremented.
+    #[inline]
+    pub(super) fn merged_rising_mut(&mut self) -> Option<&mut MergedRising> {
+        match self.state_mut() {
+            State::MergedRising { count, .. } => Some(count),
+            State::ExpiringMerged { count, .. } => Some(&mut count.count),
+            _ => None,
         }
     }
 
@@ -209,16 +230,20 @@ impl StateAndExtras {
         self.put(self.extras(), state);
     }
 
-    /// Moves the state out. A string takes the deadline with it.
-    fn take(&mut self) -> State {
-        let state = match &mut self.0 {
+    #[inline]
+    fn state_mut(&mut self) -> &mut State {
+        match &mut self.0 {
             StateStorage::Inline(state) => state,
             StateStorage::WithDeadline(boxed) => &mut boxed.1,
             StateStorage::WithWindow(boxed) => &mut boxed.1,
             StateStorage::WithAll(boxed) => &mut boxed.1,
             StateStorage::WithSuperseded(boxed) => &mut boxed.1,
-        };
-        std::mem::replace(state, State::NOTHING)
+        }
+    }
+
+    /// Moves the state out. A form that holds the deadline takes it along.
+    fn take(&mut self) -> State {
+        std::mem::replace(self.state_mut(), State::NOTHING)
     }
 
     /// Replaces the state and the extras. A box is used again if it has the right size.
@@ -230,6 +255,15 @@ impl StateAndExtras {
                 && self.superseded().is_none();
             let stored = if is_inline { std::mem::take(&mut rest) } else { Extras::default() };
             stored.store_in(string);
+        } else if state.can_hold_times() {
+            match extras.counter_times(state.created()) {
+                Some(times) if self.superseded().is_none() => {
+                    self.0 = StateStorage::Inline(state.with_times(times, self.take()));
+                    return;
+                }
+                _ if state.holds_times() => state = state.without_times(),
+                _ => {}
+            }
         }
         match (&mut self.0, rest.has_only_deadline()) {
             (StateStorage::WithSuperseded(boxed), _) => (boxed.0, boxed.1) = (rest, state),
@@ -250,6 +284,12 @@ impl StateAndExtras {
     fn extras(&self) -> Extras {
         match &self.0 {
             StateStorage::Inline(State::String(string)) => Extras::of(string),
+            StateStorage::Inline(State::ExpiringRising { count, deadline }) => {
+                Extras::of_times(count.times(*deadline))
+            }
+            StateStorage::Inline(State::ExpiringMerged { count, deadline }) => {
+                Extras::of_times(count.times(*deadline))
+            }
             StateStorage::Inline(_) => Extras::default(),
             StateStorage::WithDeadline(boxed) => Extras { deadline: boxed.0, ..Extras::default() },
             StateStorage::WithWindow(boxed) => Extras::of_window(boxed.0),
