@@ -6,6 +6,8 @@ use std::{slice, vec};
 
 /// Number of entries in a chunk.
 pub const CHUNK: usize = 128;
+/// The most entries by which a chunk grows. A database has a thousand lists with such spare room.
+const STEP_MAX: usize = 8;
 
 /// A list that grows without moving more than one chunk, and without much spare capacity. All
 /// chunks but the last are full.
@@ -53,9 +55,11 @@ impl<T> Chunks<T> {
         if self.0.last().is_none_or(|last| last.len() == CHUNK) {
             self.0.push(Vec::new());
         }
+        let len = self.len();
         if let Some(last) = self.0.last_mut() {
             if last.len() == last.capacity() {
-                last.reserve_exact((last.len() / 4).clamp(1, CHUNK - last.len()));
+                // The allocator rounds sizes up, so it moves a long chunk only at some steps.
+                last.reserve_exact((len / 4).clamp(1, STEP_MAX).min(CHUNK - last.len()));
             }
             last.push(entry);
         }
@@ -106,5 +110,21 @@ impl<T> IntoIterator for Chunks<T> {
 
     fn into_iter(self) -> Self::IntoIter {
         self.0.into_iter().flatten()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_list_has_room_for_few_more_entries() {
+        let mut list = Chunks::default();
+        for len in 1..=3 * CHUNK {
+            list.push(len);
+            let capacity: usize = list.0.iter().map(Vec::capacity).sum();
+            assert!(capacity - len < STEP_MAX && capacity - len <= len / 4, "{capacity} for {len}");
+            assert_eq!((list.len(), list[len - 1]), (len, len));
+        }
     }
 }

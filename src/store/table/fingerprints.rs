@@ -89,7 +89,9 @@ impl Fingerprints {
         let (values, needed) = (&mut self.values, position + 1);
         if fingerprint != 0 && values.len() < needed {
             if values.capacity() < needed {
-                values.reserve_exact(needed + needed / 8 - values.len());
+                // These steps meet each size to which the allocator rounds up.
+                let step = (needed.next_power_of_two() / 16).max(2);
+                values.reserve_exact(needed.next_multiple_of(step) - values.len());
             }
             values.resize(needed, 0);
         }
@@ -242,6 +244,16 @@ mod tests {
         fingerprints.remove(2, 2);
         assert_eq!([0, 1, 2].map(|at| fingerprints.get(at)), [30, 0, 0]);
         assert_eq!(fingerprints.last_stale(), Some(0));
+    }
+
+    #[test]
+    fn the_capacity_skips_no_size_of_the_allocator() {
+        let mut fingerprints = Fingerprints::default();
+        for position in 0..2_000 {
+            fingerprints.replace(position, 1);
+            let bytes = [position + 1, fingerprints.values.capacity()].map(|len| 8 * len.max(2));
+            assert_eq!(mimalloc::good_size(bytes[0]), mimalloc::good_size(bytes[1]));
+        }
     }
 
     #[test]
