@@ -3,6 +3,9 @@
 //! Every serving thread has to do this itself, also when it is idle, because mimalloc returns only
 //! memory that the calling thread has allocated. That takes a cache miss for each block that was
 //! freed since the last time, so a thread does it often while much data is being deleted.
+//!
+//! A burst of writes leaves freed buffers and outgrown tables in every thread. These are returned
+//! once the allocated memory has come to rest, because a busy thread would soon need them again.
 
 use headcount_store::{Keyspace, allocator};
 use std::convert::Infallible;
@@ -23,22 +26,66 @@ const DELETION_INTERVALS: u32 = 8;
 const SURPLUS_STEP_BYTES: u64 = 16 << 20;
 /// The allocated memory has fallen if it is this much below its recent low.
 const FALL_BYTES: u64 = 1 << 20;
+/// A burst changes the allocated memory by at least this much.
+const BURST_BYTES: u64 = 1 << 20;
+/// The allocated memory is at rest if it changes by less than this at so many checks in a row.
+const REST_BYTES: u64 = 64 << 10;
+const REST_CHECKS: u32 = 3;
 
 /// Runs on a serving thread, for as long as that does.
 pub(crate) async fn keep_returning(keyspace: &Keyspace) -> Infallible {
     let mut surplus = Surplus::default();
+    let mut bursts = Bursts::new(allocator::used_bytes());
     loop {
         sleep(surplus.interval(keyspace.is_flushing())).await;
         let used_bytes = allocator::used_bytes();
-        if surplus.has_fallen(used_bytes) | surplus.has_grown(used_bytes) {
+        let has_burst_ended = surplus.short_intervals == 0 && bursts.has_ended(used_bytes);
+        if surplus.has_fallen(used_bytes) | surplus.has_grown(used_bytes) | has_burst_ended {
             allocator::take_back_freed();
             // Any thread can return whole segments, for which the system may take long.
             let _ = spawn_blocking(allocator::purge).await;
             allocator::purge();
+            if has_burst_ended {
+                allocator::request_purges();
+            }
             surplus.left_bytes = Surplus::bytes();
         } else if keyspace.is_flushing() {
             allocator::take_back_freed();
         }
+    }
+}
+
+/// Finds the ends of bursts in the allocated memory.
+struct Bursts {
+    /// The allocated memory at the end of the last burst, and at the last check.
+    rested_bytes: u64,
+    last_bytes: u64,
+    is_in_burst: bool,
+    /// The number of checks in a row that have found nearly no change.
+    quiet_checks: u32,
+}
+
+impl Bursts {
+    fn new(used_bytes: u64) -> Bursts {
+        Bursts {
+            rested_bytes: used_bytes,
+            last_bytes: used_bytes,
+            is_in_burst: false,
+            quiet_checks: 0,
+        }
+    }
+
+    /// Whether a burst has ended. Each burst ends once.
+    fn has_ended(&mut self, used_bytes: u64) -> bool {
+        self.is_in_burst |= used_bytes.abs_diff(self.rested_bytes) >= BURST_BYTES;
+        let is_quiet = self.is_in_burst && used_bytes.abs_diff(self.last_bytes) < REST_BYTES;
+        self.quiet_checks = if is_quiet { self.quiet_checks + 1 } else { 0 };
+        self.last_bytes = used_bytes;
+        let has_ended = self.quiet_checks == REST_CHECKS;
+        if has_ended {
+            *self = Bursts::new(used_bytes);
+        }
+        has_ended
     }
 }
 
@@ -111,6 +158,18 @@ mod tests {
             |mb: fn(u64) -> u64| (0..100).filter(|at| surplus.has_fallen(mb(*at) << 20)).count();
         assert!(falls(|at| 500 + at % 2 * 20) <= 4);
         assert_eq!(falls(|at| 490 - 2 * at), 100);
+    }
+
+    #[test]
+    fn a_burst_ends_once_and_a_steady_load_never() {
+        let mut bursts = Bursts::new(0);
+        let mut ends = |kb: fn(u64) -> u64| -> Vec<u64> {
+            (0..100).filter(|at| bursts.has_ended(kb(*at) << 10)).collect()
+        };
+        assert_eq!(ends(|at| 5_000 * at.min(10)), [13]);
+        assert_eq!(ends(|at| 50_000 + at / 10 % 2 * 500), [0; 0]);
+        assert_eq!(ends(|at| 50_000 + at % 2 * 5_000), [0; 0]);
+        assert_eq!(ends(|_| 50_000), [3]);
     }
 
     #[test]

@@ -12,17 +12,21 @@
 
 use std::alloc::{GlobalAlloc, Layout};
 use std::cell::Cell;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU32, Ordering};
 
 /// Sum at which a thread moves its own count to the global total.
 const FLUSH_BYTES: i64 = 16 * 1024;
 
 static USED: AtomicI64 = AtomicI64::new(0);
 static PEAK: AtomicI64 = AtomicI64::new(0);
+/// The number of calls of [`request_purges`].
+static PURGE_REQUESTS: AtomicU32 = AtomicU32::new(0);
 
 thread_local! {
     // The thread-local has no lazy initialiser and no destructor, so the allocator may use it.
     static UNFLUSHED: Cell<i64> = const { Cell::new(0) };
+    /// The last request for a purge that this thread has followed.
+    static FOLLOWED_REQUEST: Cell<u32> = const { Cell::new(0) };
 }
 
 /// Bytes that are allocated now.
@@ -46,6 +50,21 @@ pub fn peak_bytes() -> u64 {
 /// and memory that it allocated and other threads have freed.
 pub fn purge() {
     mimalloc::collect(true);
+}
+
+/// Asks the threads that call [`purge_if_requested`] to purge, which only they can do for their
+/// memory.
+pub fn request_purges() {
+    PURGE_REQUESTS.fetch_add(1, Ordering::Relaxed);
+}
+
+/// Calls [`purge`] once after each [`request_purges`]. A thread that wakes up regularly needs no
+/// timer of its own for this.
+pub fn purge_if_requested() {
+    let request = PURGE_REQUESTS.load(Ordering::Relaxed);
+    if FOLLOWED_REQUEST.replace(request) != request {
+        purge();
+    }
 }
 
 /// Takes back the blocks that the calling thread has allocated and other threads have freed.
