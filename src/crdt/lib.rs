@@ -52,6 +52,7 @@ mod string_value;
 #[cfg(feature = "trial")]
 mod trial;
 mod types;
+pub mod vector;
 pub mod wire;
 
 pub(crate) use collection::Member;

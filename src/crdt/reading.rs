@@ -1,17 +1,23 @@
 //! Combines the replicated state of a string or counter into the value that users see.
 
 use super::{BitOverlay, Counter, RegisterOverlay};
-use crate::hll;
+use crate::hll::{self, Registers};
+use crate::overlay::PAGE_BYTES;
 use headcount_base::Tag;
 use headcount_base::decimal::Decimal;
 use headcount_base::long_double::LongDouble;
 use headcount_base::number::parse_i64;
 use smallvec::SmallVec;
+use std::borrow::Cow;
+use std::ops::{ControlFlow, Range};
 
 /// The length above which a HyperLogLog that is built from registers is dense. This is Redis's
 /// default for `hll-sparse-max-bytes`. The directive itself does not apply here, because all nodes
 /// must show the same string.
 const SPARSE_MAX_BYTES: usize = 3_000;
+
+/// The length of the first piece that [`LayeredBase::read_pieces`] reads.
+const FIRST_PIECE_BYTES: usize = 512;
 
 /// The visible value of a string.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -74,6 +80,46 @@ impl LayeredBase<'_> {
         below.copy_from_slice(&base[..below.len()]);
         after.fill(0);
         self.bits.iter().for_each(|bits| bits.visible().write_over(offset, bytes));
+    }
+
+    /// The bit at `position`; `None` if the string is shorter.
+    pub fn bit(&self, position: u32) -> Option<bool> {
+        let at = position as usize / 8;
+        let written = self.bits.iter().rev().find_map(|bits| bits.visible().get(position));
+        let below = || self.base.get(at).is_some_and(|byte| byte & 0x80 >> (position % 8) != 0);
+        written.or_else(|| (at < self.len_bytes()).then(below))
+    }
+
+    /// Passes a range of the string to `look` in pieces, each with its offset, until `look` breaks.
+    /// A piece is copied only if it combines several layers.
+    pub fn read_pieces(
+        &self,
+        range: Range<usize>,
+        mut look: impl FnMut(usize, &[u8]) -> ControlFlow<()>,
+    ) {
+        // A search often ends early, so the first pieces are short.
+        let (mut start, mut len, mut copy) = (range.start, FIRST_PIECE_BYTES, Vec::new());
+        while start < range.end {
+            let end = range.end.min((start / len + 1) * len);
+            let piece = self.stored(start..end).unwrap_or_else(|| {
+                copy.resize(end - start, 0);
+                self.read_at(start, &mut copy);
+                &copy
+            });
+            if look(start, piece).is_break() {
+                return;
+            }
+            (start, len) = (end, PAGE_BYTES.min(len * 8));
+        }
+    }
+
+    /// A range of the string, if a single layer has it in one piece.
+    fn stored(&self, range: Range<usize>) -> Option<&[u8]> {
+        match &self.bits[..] {
+            [only] if self.base.len() <= range.start => only.visible().over_zeros(range),
+            all if all.iter().any(|bits| bits.visible().touches(range.clone())) => None,
+            _ => self.base.get(range),
+        }
     }
 }
 
@@ -152,7 +198,7 @@ impl<'a> StringParts<'a> {
             }
             Some(_) => return None,
         };
-        let ranks = self.registers.iter().map(|registers| registers.visible().get(register));
+        let ranks = self.registers.iter().map(|it| it.visible().registers().get(register));
         ranks.max().map(|rank| rank.max(below)).filter(|_| !self.hides_registers())
     }
 
@@ -160,7 +206,7 @@ impl<'a> StringParts<'a> {
     pub(crate) fn hides_counts(&self) -> bool {
         let is_text = |(_, base)| matches!(ParsedBase::parse(base), ParsedBase::NotANumber);
         self.counted && (self.base.is_some_and(is_text) || !self.bits.is_empty())
-            || !self.registers.is_empty() && self.ranks().is_none()
+            || !self.registers.is_empty() && self.registers().is_none()
     }
 
     /// The value, if it has increments or registers, and shows them.
@@ -174,18 +220,17 @@ impl<'a> StringParts<'a> {
         self.counted || !self.bits.is_empty()
     }
 
-    /// The ranks of all registers, if registers are visible and the base is missing or a
-    /// HyperLogLog.
-    pub fn ranks(&self) -> Option<Box<hll::Ranks>> {
-        if self.registers.is_empty() || self.hides_registers() {
-            return None;
+    /// The registers, if they are visible and the base is missing or a HyperLogLog.
+    pub fn registers(&self) -> Option<Cow<'a, Registers>> {
+        let mut layers = self.registers.iter().map(|&overlay| overlay.visible().registers());
+        let mut all = Cow::Borrowed(layers.next().filter(|_| !self.hides_registers())?);
+        if let Some((_, string)) = self.base {
+            let mut below = Registers::of_string(string).ok()?;
+            below.join(&all);
+            all = Cow::Owned(below);
         }
-        let mut ranks = match self.base {
-            Some((_, string)) => hll::ranks(string).ok()?,
-            None => Box::new([0; hll::REGISTERS]),
-        };
-        self.registers.iter().for_each(|registers| registers.visible().raise(&mut ranks));
-        Some(ranks)
+        layers.for_each(|layer| all.to_mut().join(layer));
+        Some(all)
     }
 
     /// The value without the bits that lie over it.
@@ -212,7 +257,7 @@ impl<'a> StringParts<'a> {
     /// Builds the HyperLogLog from the registers and the base. Returns `None` if there are no
     /// registers, or if the base is not a HyperLogLog.
     fn hll(&self, base: Option<&[u8]>) -> Option<Visible<'a>> {
-        let ranks = self.ranks()?;
+        let ranks = self.registers()?.to_ranks();
         let is_dense = base.is_some_and(|string| hll::form(string) == Ok(hll::HllEncoding::Dense));
         let sparse_max_bytes = if is_dense { 0 } else { SPARSE_MAX_BYTES };
         let mut made = hll::of_ranks(&ranks, sparse_max_bytes);

@@ -1,7 +1,7 @@
 //! BITCOUNT and BITPOS.
 
-use super::ones;
 use crate::{Call, CommandError};
+use headcount_crdt::vector;
 use std::cell::Cell;
 use std::ops::{ControlFlow, Range};
 
@@ -145,7 +145,7 @@ fn count_ones(string: &[u8], span: Span) -> u64 {
     let Some(bytes) = string.get(first..=last) else { return 0 };
     let before = string[first] & !(0xff >> (span.first % 8));
     let after = string[last] & !(0xff_u8 << (7 - span.last % 8));
-    ones::count_ones(bytes) - u64::from(before.count_ones()) - u64::from(after.count_ones())
+    vector::count_ones(bytes) - u64::from(before.count_ones()) - u64::from(after.count_ones())
 }
 
 /// Returns the position of the first `bit` within `span`.

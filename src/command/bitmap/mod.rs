@@ -4,7 +4,6 @@ mod bit;
 mod count;
 mod field;
 mod field_type;
-mod ones;
 mod operation;
 
 use super::table::common::{GROW, READS, READS_AND_UPDATES};

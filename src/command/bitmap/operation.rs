@@ -1,6 +1,7 @@
 //! BITOP.
 
 use crate::{Call, CommandError};
+use headcount_crdt::vector::combine;
 use headcount_store::EventClasses;
 use std::ops::ControlFlow;
 
@@ -106,37 +107,46 @@ impl Bits {
     /// Adds a piece of a string, which begins at `offset`.
     fn add(&mut self, operation: Operation, offset: usize, piece: &[u8]) {
         let end = offset + piece.len();
+        if operation == Operation::Or && self.result.len() == offset {
+            return self.result.extend_from_slice(piece);
+        }
         self.result.resize(end.max(self.result.len()), 0);
-        let pairs = self.result[offset..end].iter_mut().zip(piece);
+        let result = &mut self.result[offset..end];
         match operation {
-            Operation::And => pairs.for_each(|(byte, other)| *byte &= other),
-            Operation::Or => pairs.for_each(|(byte, other)| *byte |= other),
-            Operation::Xor => pairs.for_each(|(byte, other)| *byte ^= other),
+            Operation::And => combine(result, piece, |byte, other| byte & other),
+            Operation::Or => combine(result, piece, |byte, other| byte | other),
+            Operation::Xor => combine(result, piece, |byte, other| byte ^ other),
             Operation::Not => {}
-            Operation::Diff | Operation::Diff1 | Operation::AndOr | Operation::One => {
+            Operation::Diff | Operation::Diff1 | Operation::AndOr => {
                 self.others.resize(end.max(self.others.len()), 0);
-                for ((byte, other), read) in pairs.zip(&mut self.others[offset..end]) {
-                    if operation == Operation::One {
-                        *read |= *byte & other;
-                        *byte |= other;
-                    } else {
-                        *read |= other;
-                    }
+                combine(&mut self.others[offset..], piece, |read, other| read | other);
+            }
+            Operation::One => {
+                self.others.resize(end.max(self.others.len()), 0);
+                for ((byte, other), read) in
+                    result.iter_mut().zip(piece).zip(&mut self.others[offset..])
+                {
+                    *read |= *byte & other;
+                    *byte |= other;
                 }
             }
         }
     }
 
-    fn finish(mut self, operation: Operation) -> Vec<u8> {
-        self.others.resize(self.result.len(), 0);
-        let pairs = self.result.iter_mut().zip(&self.others);
+    fn finish(self, operation: Operation) -> Vec<u8> {
+        let Bits { mut result, mut others } = self;
+        if matches!(operation, Operation::Diff1 | Operation::AndOr) {
+            others.resize(result.len(), 0);
+        }
         match operation {
             Operation::And | Operation::Or | Operation::Xor => {}
-            Operation::Not => pairs.for_each(|(byte, _)| *byte = !*byte),
-            Operation::Diff | Operation::One => pairs.for_each(|(byte, other)| *byte &= !other),
-            Operation::Diff1 => pairs.for_each(|(byte, other)| *byte = !*byte & other),
-            Operation::AndOr => pairs.for_each(|(byte, other)| *byte &= other),
+            Operation::Not => result.iter_mut().for_each(|byte| *byte = !*byte),
+            Operation::Diff | Operation::One => {
+                combine(&mut result, &others, |byte, it| byte & !it)
+            }
+            Operation::Diff1 => combine(&mut result, &others, |byte, other| !byte & other),
+            Operation::AndOr => combine(&mut result, &others, |byte, other| byte & other),
         }
-        self.result
+        result
     }
 }

@@ -1,8 +1,8 @@
 //! PFADD and PFMERGE.
 
-use crate::shared::hll_registers::{merge, raise, ranks};
+use crate::shared::hll_registers::{merge, raise, union};
 use crate::{Call, CommandError};
-use headcount_crdt::hll::{self, HllEncoding, Ranks};
+use headcount_crdt::hll;
 use headcount_store::EventClasses;
 
 pub(super) fn pfadd(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
@@ -19,23 +19,13 @@ pub(super) fn pfadd(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 
 pub(super) fn pfmerge(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let key = call.key(1);
-    let (mut all, mut is_dense) = (Box::new([0; hll::REGISTERS]), false);
-    for index in 1..call.args.len() {
-        if let Some((ranks, form)) = ranks(call, call.key(index))? {
-            join(&mut all, &ranks);
-            is_dense |= form == HllEncoding::Dense;
-        }
-    }
+    let (all, is_dense) = union(call)?;
     call.keys.notify_missed(true);
-    merge(call, key, &all, is_dense)?;
+    merge(call, key, all, is_dense)?;
     // As in Redis, PFMERGE always counts as a change for WATCH and publishes `pfadd`, even if no
     // register rose.
     call.keys.notify_watchers(key);
     call.keys.notify(EventClasses::STRING, "pfadd", key);
     call.reply.ok();
     Ok(())
-}
-
-pub(super) fn join(all: &mut Ranks, other: &Ranks) {
-    all.iter_mut().zip(other).for_each(|(rank, other)| *rank = (*rank).max(*other));
 }

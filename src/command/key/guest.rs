@@ -170,7 +170,7 @@ fn amend(
             if hll::ranks(from).is_ok_and(|old| falls(&old[..])) {
                 return Err(SHARED_BITS);
             }
-            merge(call, key, &ranks, form == HllEncoding::Dense)?
+            merge(call, key, hll::Registers::All(ranks), form == HllEncoding::Dense)?
         }
         (StringWriters::InPlace, ..) => {
             let bytes = |text: &[u8], at: usize| text.get(at).copied().unwrap_or_default();

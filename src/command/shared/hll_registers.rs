@@ -1,7 +1,7 @@
 //! Reading and raising the registers of a HyperLogLog, for PFADD and its like, and for GUEST.
 
 use crate::{Call, CommandError};
-use headcount_crdt::hll::{self, HllEncoding, HllError, Ranks};
+use headcount_crdt::hll::{self, HllEncoding, HllError, Registers};
 use headcount_store::KeyRef;
 
 const CORRUPTED: CommandError = CommandError::fixed("INVALIDOBJ Corrupted HLL object detected");
@@ -62,63 +62,64 @@ fn raise_string(
 fn raise_cells(
     call: &mut Call<'_, '_>,
     key: KeyRef<'_>,
-    mut raised: Vec<(u16, u8)>,
+    raised: Vec<(u16, u8)>,
 ) -> Result<bool, CommandError> {
     // In the common case this avoids reading all registers.
     if let Some(rising) = call.keys.rising(key, &raised)? {
-        if !rising.is_empty() {
-            call.keys.raise_registers(key, &rising);
+        let is_changed = !rising.is_empty();
+        if is_changed {
+            call.keys.join_registers(key, Registers::of_list(rising));
         }
-        return Ok(!rising.is_empty());
+        return Ok(is_changed);
     }
-    let known = match ranks(call, key) {
+    let mut rising = Registers::of_list(raised.clone());
+    let is_there = match call.keys.registers(key)? {
         // SETRANGE has damaged the value. As in Redis, adding works until it reaches the damaged
         // part.
-        Err(error) if error == CORRUPTED => return raise_string(call, key, raised),
-        known => known?,
+        Err(HllError::Corrupted) => return raise_string(call, key, raised),
+        known => known?.inspect(|(known, _)| rising.keep_above(known)).is_some(),
     };
-    if let Some((ranks, _)) = &known {
-        raised.retain(|(register, rank)| ranks[usize::from(*register)] < *rank);
-    }
-    let is_changed = known.is_none() || !raised.is_empty();
+    let is_changed = !is_there || !rising.is_empty();
     if is_changed {
-        call.keys.raise_registers(key, &raised);
+        call.keys.join_registers(key, rising);
     }
     Ok(is_changed)
 }
 
-/// Raises the registers of a key to at least these.
+/// Raises the registers of a key to at least these. `is_dense` says whether one of their strings is
+/// dense.
 pub(crate) fn merge(
     call: &mut Call<'_, '_>,
     key: KeyRef<'_>,
-    all: &Ranks,
+    mut raised: Registers,
     is_dense: bool,
 ) -> Result<(), CommandError> {
-    let each = (0..).zip(all.iter()).map(|(register, rank)| (register, *rank));
-    let raised: Vec<(u16, u8)> = each.filter(|(_, rank)| *rank > 0).collect();
-    if call.keys.replicates_cells() {
-        raise_cells(call, key, raised)?;
-    } else {
-        // With a limit of 0 the sparse representation never fits, so the value becomes dense.
-        let limit = if is_dense { 0 } else { sparse_max_bytes(call) };
-        if is_dense {
-            call.keys.make_dense(key)??;
-        }
-        call.keys.raise_in_string(key, &raised, true, limit)??;
+    let known = call.keys.registers(key)??;
+    let form = known.map(|(known, form)| {
+        raised.keep_above(&known);
+        form
+    });
+    if !call.keys.replicates_cells() {
+        let is_dense = is_dense || form == Some(HllEncoding::Dense);
+        let limit = sparse_max_bytes(call);
+        call.keys.merge_in_string(key, raised, is_dense, limit)??;
+    } else if form.is_none() || !raised.is_empty() {
+        call.keys.join_registers(key, raised);
     }
     Ok(())
 }
 
-/// Returns the registers of a key and its representation, or `None` if there is no such key.
-pub(crate) fn ranks(
-    call: &Call<'_, '_>,
-    key: KeyRef<'_>,
-) -> Result<Option<(Box<Ranks>, HllEncoding)>, CommandError> {
-    if let Some(ranks) = call.keys.held_ranks(key)? {
-        return Ok(Some((ranks, HllEncoding::Sparse)));
+/// Joins the registers of the keys that are a command's arguments, and tells whether one of these
+/// keys is dense.
+pub(crate) fn union(call: &Call<'_, '_>) -> Result<(Registers, bool), CommandError> {
+    let (mut all, mut is_dense) = (None::<Registers>, false);
+    for index in 1..call.args.len() {
+        let Some((registers, form)) = call.keys.registers(call.key(index))?? else { continue };
+        match &mut all {
+            Some(all) => all.join(&registers),
+            None => all = Some(registers.into_owned()),
+        }
+        is_dense |= form == HllEncoding::Dense;
     }
-    match call.keys.string(key)? {
-        None => Ok(None),
-        Some(string) => Ok(Some((hll::ranks(&string)?, hll::form(&string)?))),
-    }
+    Ok((all.unwrap_or_default(), is_dense))
 }

@@ -1,6 +1,7 @@
 //! The overlays of a counter: bits and HyperLogLog registers over its base.
 
 use super::Counter;
+use crate::overlay::Raised;
 use crate::{
     BitOverlay, Due, Overlays, Register, RegisterOverlay, StringParts, Tombstones, Visible, Write,
 };
@@ -83,13 +84,13 @@ impl Counter {
     /// Writes one bit over the string.
     pub(crate) fn put_bit(&mut self, write: &Write, position: u32, bit: bool) {
         self.note_creation(write.stamp());
-        self.overlays.get_or_insert_default().bits.put(write, position, u8::from(bit));
+        self.overlays.get_or_insert_default().bits.put(write, position, bit);
     }
 
-    /// Raises one register to at least `rank`.
-    pub(crate) fn raise_register(&mut self, write: &Write, register: u16, rank: u8) {
+    /// Writes a cell that raises the register at `position`, or a wide cell.
+    pub(crate) fn raise_register(&mut self, write: &Write, position: u32, raised: Raised) {
         self.note_creation(write.stamp());
-        self.overlays.get_or_insert_default().registers.put(write, register.into(), rank);
+        self.overlays.get_or_insert_default().registers.put(write, position, raised);
     }
 
     /// Takes the delta for the batch log of `me`. It is the whole counter, except in one with

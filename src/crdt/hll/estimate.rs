@@ -1,6 +1,7 @@
 //! The estimate of a HyperLogLog's cardinality.
 
 use super::{RANK_LIMIT, RANK_MAX, REGISTERS, Ranks};
+use crate::vector::count_equal;
 
 /// 1 / (2 ln 2), with the digits that Redis uses.
 const ALPHA: f64 = 0.721_347_520_444_481_7;
@@ -10,15 +11,16 @@ pub(super) type Histogram = [u32; RANK_LIMIT as usize + 1];
 
 /// The approximate number of distinct elements that were added.
 pub fn estimate(ranks: &Ranks) -> u64 {
-    // Neighbouring registers often have equal ranks. In a single histogram, each increment would
-    // wait for the previous one.
-    let mut parts = [[0_u32; RANK_LIMIT as usize + 1]; 4];
-    for ranks in ranks.chunks(parts.len()) {
-        for (part, rank) in parts.iter_mut().zip(ranks) {
-            part[usize::from(rank & RANK_LIMIT)] += 1;
+    // Few ranks occur, so a pass for each rank is faster than an increment for each register.
+    let (mut histogram, mut left): (Histogram, u32) = ([0; _], REGISTERS as u32);
+    for (rank, count) in (0..).zip(&mut histogram) {
+        *count = count_equal(ranks, rank);
+        left -= *count;
+        if left == 0 {
+            break;
         }
     }
-    estimate_by(&std::array::from_fn(|rank| parts.iter().map(|part| part[rank]).sum()))
+    estimate_by(&histogram)
 }
 
 pub(super) fn estimate_by(histogram: &Histogram) -> u64 {

@@ -4,13 +4,15 @@
 //! the servers. The estimator is Ertl's ("New cardinality estimation algorithms for HyperLogLog
 //! sketches", 2017).
 
+mod dense;
 mod estimate;
 mod hash;
+mod registers;
 mod sparse;
 
 pub use estimate::estimate;
-use estimate::estimate_by;
 pub use hash::hash;
+pub use registers::Registers;
 
 use sparse::SparseError;
 use std::ops::Range;
@@ -25,8 +27,7 @@ const HEADER: usize = 16;
 const MAGIC: &[u8; 4] = b"HYLL";
 const DENSE: u8 = 0;
 const SPARSE: u8 = 1;
-const RANK_BITS: usize = 6;
-const DENSE_BYTES: usize = HEADER + REGISTERS * RANK_BITS / 8;
+const DENSE_BYTES: usize = HEADER + dense::BYTES;
 /// Unused bytes of the header.
 const UNUSED: Range<usize> = 5..8;
 /// The cached cardinality in the header, little-endian. Its highest bit is set while it is stale.
@@ -53,7 +54,7 @@ pub enum HllEncoding {
 
 /// A HyperLogLog without elements.
 pub fn empty() -> Vec<u8> {
-    let mut text = header(SPARSE);
+    let mut text = sparse_header();
     sparse::put_zeros(&mut text, REGISTERS);
     text
 }
@@ -93,9 +94,9 @@ pub fn raise(
         }
     }
     let registers = &mut text[HEADER..];
-    let raised = rank_at(registers, usize::from(register)) < rank;
+    let raised = dense::rank(registers, usize::from(register)) < rank;
     if raised {
-        put_rank(registers, usize::from(register), rank);
+        dense::put_rank(registers, usize::from(register), rank);
     }
     Ok(raised)
 }
@@ -107,13 +108,13 @@ pub fn raise(
 pub fn rank(text: &[u8], register: u16) -> Result<u8, HllError> {
     match form(text)? {
         HllEncoding::Sparse => sparse::rank(&text[HEADER..], register.into()),
-        HllEncoding::Dense => Ok(rank_at(&text[HEADER..], usize::from(register) % REGISTERS)),
+        HllEncoding::Dense => Ok(dense::rank(&text[HEADER..], usize::from(register) % REGISTERS)),
     }
 }
 
 /// The bytes of a dense string that hold a register.
 pub fn dense_bytes(register: u16) -> Range<usize> {
-    let start = HEADER + usize::from(register) % REGISTERS * RANK_BITS / 8;
+    let start = HEADER + usize::from(register) % REGISTERS * dense::RANK_BITS / 8;
     start..(start + 2).min(DENSE_BYTES)
 }
 
@@ -123,36 +124,39 @@ pub fn to_dense(text: &mut Vec<u8>) -> Result<bool, HllError> {
         return Ok(false);
     }
     let ranks = ranks(text)?;
-    let mut dense = text[..HEADER].to_vec();
-    dense[MAGIC.len()] = DENSE;
-    put_dense(&mut dense, &ranks);
-    *text = dense;
+    put_dense(text, &ranks);
     Ok(true)
+}
+
+/// Replaces the registers of a HyperLogLog, and makes it dense. The rest of its header stays.
+pub fn put_dense(text: &mut Vec<u8>, ranks: &Ranks) {
+    text.resize(HEADER, 0);
+    text[MAGIC.len()] = DENSE;
+    text.reserve_exact(dense::BYTES);
+    dense::pack(ranks, text);
 }
 
 /// Reads the rank of every register.
 pub fn ranks(text: &[u8]) -> Result<Box<Ranks>, HllError> {
-    let mut ranks = Box::new([0; REGISTERS]);
+    let mut ranks = no_ranks();
     match form(text)? {
-        HllEncoding::Sparse => sparse::ranks(&text[HEADER..], &mut ranks)?,
-        HllEncoding::Dense => {
-            // Three bytes hold four registers.
-            let (triples, _) = text[HEADER..].as_chunks::<3>();
-            for (ranks, [a, b, c]) in ranks.as_chunks_mut::<4>().0.iter_mut().zip(triples) {
-                let bits = u32::from_le_bytes([*a, *b, *c, 0]);
-                *ranks = [0, 6, 12, 18].map(|bit| (bits >> bit) as u8 & RANK_LIMIT);
-            }
-        }
+        HllEncoding::Sparse => sparse::each_raised(&text[HEADER..], |register, rank| {
+            ranks[usize::from(register) % REGISTERS] = rank;
+        })?,
+        HllEncoding::Dense => dense::unpack(&text[HEADER..], &mut ranks),
     }
     Ok(ranks)
+}
+
+fn no_ranks() -> Box<Ranks> {
+    Box::new([0; REGISTERS])
 }
 
 /// Builds the string of these registers. It is sparse if that takes no more than `sparse_max_bytes`
 /// and can hold all ranks. The cached cardinality is stale.
 pub fn of_ranks(ranks: &Ranks, sparse_max_bytes: usize) -> Vec<u8> {
-    let mut text = header(SPARSE);
+    let mut text = sparse_header();
     if !sparse::put_ranks(&mut text, ranks, sparse_max_bytes) {
-        text = header(DENSE);
         put_dense(&mut text, ranks);
     }
     make_stale(&mut text);
@@ -169,10 +173,7 @@ pub(crate) fn keep_unused(text: &mut [u8], from: &[u8]) {
 
 /// Computes the approximate number of distinct elements, without using the cached cardinality.
 pub fn count(text: &[u8]) -> Result<u64, HllError> {
-    Ok(match form(text)? {
-        HllEncoding::Sparse => estimate_by(&sparse::histogram(&text[HEADER..])?),
-        HllEncoding::Dense => estimate(&*ranks(text)?),
-    })
+    Registers::of_string(text).map(|registers| registers.estimate())
 }
 
 /// The cached cardinality, unless it is stale.
@@ -199,42 +200,11 @@ pub fn decode_sparse(text: &[u8]) -> Result<String, HllError> {
     Ok(sparse::describe(&text[HEADER..]))
 }
 
-fn header(form: u8) -> Vec<u8> {
+fn sparse_header() -> Vec<u8> {
     let mut text = MAGIC.to_vec();
-    text.push(form);
+    text.push(SPARSE);
     text.resize(HEADER, 0);
     text
-}
-
-fn put_dense(text: &mut Vec<u8>, ranks: &Ranks) {
-    text.resize(DENSE_BYTES, 0);
-    // Three bytes hold four registers.
-    let (triples, _) = text[HEADER..].as_chunks_mut::<3>();
-    for (triple, ranks) in triples.iter_mut().zip(ranks.as_chunks::<4>().0) {
-        let bits = ranks.iter().rev().fold(0, |bits, rank| bits << RANK_BITS | u32::from(*rank));
-        let [a, b, c, _] = bits.to_le_bytes();
-        *triple = [a, b, c];
-    }
-}
-
-/// Reads a register. Each has six bits; the first is in the low bits of the first byte.
-fn rank_at(registers: &[u8], at: usize) -> u8 {
-    let (byte, bit) = (at * RANK_BITS / 8, at * RANK_BITS % 8);
-    let next = registers.get(byte + 1).copied().unwrap_or(0);
-    let pair = u16::from_le_bytes([registers[byte], next]);
-    (pair >> bit) as u8 & RANK_LIMIT
-}
-
-fn put_rank(registers: &mut [u8], at: usize, rank: u8) {
-    let (byte, bit) = (at * RANK_BITS / 8, at * RANK_BITS % 8);
-    let next = registers.get(byte + 1).copied().unwrap_or(0);
-    let pair = u16::from_le_bytes([registers[byte], next]);
-    let pair = pair & !(u16::from(RANK_LIMIT) << bit) | u16::from(rank) << bit;
-    let [low, high] = pair.to_le_bytes();
-    registers[byte] = low;
-    if let Some(next) = registers.get_mut(byte + 1) {
-        *next = high;
-    }
 }
 
 #[cfg(test)]
@@ -281,7 +251,8 @@ mod tests {
 
         #[test]
         fn any_bytes_are_refused_or_read(bytes: Vec<u8>, form in 0u8..3, rank in 1..=RANK_MAX) {
-            let mut text = header(form);
+            let mut text = sparse_header();
+            text[MAGIC.len()] = form;
             text.extend(bytes);
             let _ = (decode_sparse(&text), cardinality(&text));
             prop_assert_eq!(count(&text), ranks(&text).map(|ranks| estimate(&ranks)));

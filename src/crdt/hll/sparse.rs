@@ -3,7 +3,6 @@
 //! `00llllll` is a run of l + 1 zeros, and so is `01llllll llllllll` for longer runs. `1vvvvvll` is
 //! a run of l + 1 registers of rank v + 1.
 
-use super::estimate::Histogram;
 use super::{HEADER, HllError, REGISTERS, Ranks};
 use std::fmt::Write as _;
 use std::ops::Range;
@@ -32,6 +31,7 @@ struct SparseRun {
 
 impl SparseRun {
     /// Reads the run at the start of `bytes`.
+    #[inline]
     fn read(bytes: &[u8]) -> Option<SparseRun> {
         let first = *bytes.first()?;
         Some(match first >> 6 {
@@ -83,24 +83,15 @@ pub(super) fn put_ranks(text: &mut Vec<u8>, ranks: &Ranks, max_bytes: usize) -> 
     true
 }
 
-/// Counts the registers of each rank.
-pub(super) fn histogram(mut runs: &[u8]) -> Result<Histogram, HllError> {
-    let (mut histogram, mut registers): (Histogram, usize) = (std::array::from_fn(|_| 0), 0);
-    while !runs.is_empty() && registers <= REGISTERS {
-        let run = SparseRun::read(runs).ok_or(HllError::Corrupted)?;
-        histogram[usize::from(run.rank)] += run.len as u32;
-        registers += run.len;
-        runs = &runs[run.bytes..];
-    }
-    if registers == REGISTERS { Ok(histogram) } else { Err(HllError::Corrupted) }
-}
-
-pub(super) fn ranks(mut runs: &[u8], ranks: &mut Ranks) -> Result<(), HllError> {
+/// Passes each register that is not 0 to `visit`, with its rank.
+pub(super) fn each_raised(mut runs: &[u8], mut visit: impl FnMut(u16, u8)) -> Result<(), HllError> {
     let mut at = 0;
     while !runs.is_empty() {
-        let run = SparseRun::read(runs).ok_or(HllError::Corrupted)?;
-        let registers = ranks.get_mut(at..at + run.len).ok_or(HllError::Corrupted)?;
-        registers.fill(run.rank);
+        let run = SparseRun::read(runs).filter(|run| at + run.len <= REGISTERS);
+        let run = run.ok_or(HllError::Corrupted)?;
+        if run.rank > 0 {
+            (at..at + run.len).for_each(|register| visit(register as u16, run.rank));
+        }
         at += run.len;
         runs = &runs[run.bytes..];
     }

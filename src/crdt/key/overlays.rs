@@ -1,7 +1,9 @@
 //! Writes bits and HyperLogLog registers over the string of a key.
 
 use super::{Deadline, Key};
-use crate::{Generation, Write};
+use crate::hll::Registers;
+use crate::overlay::{Raised, WIDE};
+use crate::{Counter, Generation, Write};
 
 impl Generation {
     /// Whether bits or registers are live.
@@ -50,11 +52,22 @@ impl Key {
     /// Raises registers over the visible string, which must be a HyperLogLog or missing (PFADD,
     /// PFMERGE). A string with bits over it is first flattened into the base, as by SET.
     pub fn raise_registers(&mut self, write: &Write, raised: impl IntoIterator<Item = (u16, u8)>) {
+        let counter = self.counter_for_registers(write);
+        for (register, rank) in raised {
+            counter.raise_register(write, register.into(), Raised::One(rank));
+        }
+    }
+
+    /// Like [`Key::raise_registers`], but writes one wide cell for all registers, of which there
+    /// must be at least one. All members must know wide cells.
+    pub fn raise_together(&mut self, write: &Write, raised: Registers) {
+        self.counter_for_registers(write).raise_register(write, WIDE, raised.into());
+    }
+
+    fn counter_for_registers(&mut self, write: &Write) -> &mut Counter {
         self.clear_deadlines_if_missing(write);
         self.flatten_if(write, Generation::blocks_registers);
-        let counter = &mut self.writable(write).counter;
-        let each = raised.into_iter();
-        each.for_each(|(register, rank)| counter.raise_register(write, register, rank));
+        &mut self.writable(write).counter
     }
 
     /// Replaces the value by its visible string, as a SET of that string would, if `blocks` is true

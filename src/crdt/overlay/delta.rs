@@ -83,7 +83,7 @@ impl<C: OverlayCells> Overlay<C> {
             part.reset_vector = self.reset_vector.clone();
             part.stable_reset = self.stable_reset.clone();
         }
-        let is_unsent = |unstable: &UnstableCell| {
+        let is_unsent = |unstable: &UnstableCell<_>| {
             me.reports(unstable.tag.replica)
                 || (unsent_changes.has_reset && unstable.value.is_none())
         };
@@ -93,13 +93,13 @@ impl<C: OverlayCells> Overlay<C> {
                 keys.sort_unstable();
                 keys.dedup();
                 let unsent =
-                    keys.into_iter().filter_map(|key| Some((key, *self.unstable.get(&key)?)));
+                    keys.into_iter().filter_map(|key| Some((key, self.unstable.get(&key)?)));
                 let unsent = unsent.filter(|(_, unstable)| is_unsent(unstable));
-                unsent.for_each(|(key, unstable)| part.add_unstable(key, unstable));
+                unsent.for_each(|(key, unstable)| part.add_unstable(key, unstable.clone()));
             }
             UnsentCells::Some(_) | UnsentCells::AllUnstable => {
                 let unsent = self.unstable.iter().filter(|(_, unstable)| is_unsent(unstable));
-                unsent.for_each(|(key, unstable)| part.add_unstable(*key, *unstable));
+                unsent.for_each(|(key, unstable)| part.add_unstable(*key, unstable.clone()));
             }
         }
         part
@@ -113,7 +113,7 @@ impl<C: OverlayCells> Overlay<C> {
         let has_reset = !delta.reset_vector.is_empty()
             || known.clone().any(|(_, unstable)| self.reset_vector.includes(unstable.tag));
         let mut part = if has_reset { self.only_tombstones() } else { Overlay::default() };
-        known.for_each(|(key, unstable)| part.add_unstable(*key, *unstable));
+        known.for_each(|(key, unstable)| part.add_unstable(*key, unstable.clone()));
         part
     }
 
@@ -132,22 +132,22 @@ impl<C: OverlayCells> Overlay<C> {
         let (reset_vector, stable_reset) = (self.reset_vector.clone(), self.stable_reset.clone());
         let mut part = Overlay { reset_vector, stable_reset, ..Overlay::default() };
         let dead = self.unstable.iter().filter(|(_, unstable)| unstable.value.is_none());
-        dead.for_each(|(key, unstable)| part.add_unstable(*key, *unstable));
+        dead.for_each(|(key, unstable)| part.add_unstable(*key, unstable.clone()));
         part
     }
 
     /// Adds an unstable cell that the overlay does not have yet.
-    pub(super) fn add_unstable(&mut self, key: C::Key, unstable: UnstableCell) {
+    pub(super) fn add_unstable(&mut self, key: C::Key, unstable: UnstableCell<C::Value>) {
         self.seen.raise(unstable.tag.replica, unstable.tag.stamp);
-        if let Some(value) = unstable.value {
+        if let Some(value) = &unstable.value {
             self.visible.put(C::position(key), value);
         }
         self.unstable.insert(key, unstable);
     }
 
-    pub(super) fn add_received(&mut self, position: u32, tag: Tag, value: Option<u8>) {
+    pub(super) fn add_received(&mut self, position: u32, tag: Tag, value: Option<C::Value>) {
         let gc_cycle = GcCycle::default();
-        self.add_unstable(C::key(position, tag.replica), UnstableCell { tag, value, gc_cycle });
+        self.add_unstable(C::key(position, tag), UnstableCell { tag, value, gc_cycle });
     }
 
     pub(super) fn stamps(&self) -> [&ReplicaMap<Stamp>; 4] {
@@ -164,7 +164,7 @@ mod tests {
 
     fn set_bit(overlay: &mut BitOverlay, node: u32) {
         let tag = Tag::new(Stamp::at_ms(node.into()), Replica { node, epoch: 1 });
-        overlay.put(&Write::new(1, tag, Tombstones::KEEP), node, 1);
+        overlay.put(&Write::new(1, tag, Tombstones::KEEP), node, true);
     }
 
     /// Returns the overlay after a deletion, and the part of it that a peer forwards.

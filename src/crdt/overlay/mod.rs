@@ -26,12 +26,14 @@
 mod bits;
 mod delta;
 mod overlays;
+mod plane;
 mod registers;
 mod wire;
 
 pub(crate) use bits::Bitmap;
 pub(crate) use overlays::Overlays;
-pub(crate) use registers::RegisterRanks;
+pub(crate) use plane::PAGE_BYTES;
+pub(crate) use registers::{Raised, RegisterRanks, WIDE};
 
 use super::canonical::hash_tag;
 use super::wire::{Decoder, Encoder};
@@ -40,8 +42,8 @@ use delta::UnsentChanges;
 use headcount_base::codec::Malformed;
 use headcount_base::{Replica, Stamp, Tag, assert_rule, is_planted};
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::fmt::Debug;
-use std::ops::RangeInclusive;
 use xxhash_rust::xxh3::Xxh3Default;
 
 /// Bits over a string.
@@ -54,20 +56,21 @@ pub trait OverlayCells: Clone + Debug + Default + PartialEq + Eq {
     /// The identity of an unstable cell. For bits it is the position, and the later write wins. For
     /// registers it is the position and the writer, and the highest rank of all writers is visible.
     type Key: Copy + Ord + Debug + Default;
-    /// The highest valid position. `VALUE_MAX` is the highest valid value.
+    /// What a cell writes.
+    type Value: Clone + Debug + PartialEq;
+    /// The highest valid position.
     const POSITION_MAX: u32;
-    const VALUE_MAX: u8;
     /// Whether a new value replaces the old one. Otherwise the higher of the two is visible.
     const REPLACES: bool;
 
-    fn key(position: u32, writer: Replica) -> Self::Key;
+    fn key(position: u32, tag: Tag) -> Self::Key;
     fn position(key: Self::Key) -> u32;
+    /// Whether `value` is lower than another value of the same cell.
+    fn is_below(value: &Self::Value, other: &Self::Value) -> bool;
     /// Makes a value visible.
-    fn put(&mut self, position: u32, value: u8);
-    /// Whether the value, or a higher rank of a register, is visible at `position`.
-    fn shows(&self, position: u32, value: u8) -> bool;
-    /// The position and the value of each visible cell.
-    fn cells(&self) -> impl Iterator<Item = (u32, u8)>;
+    fn put(&mut self, position: u32, value: &Self::Value);
+    /// The positions at which `put` writes.
+    fn positions(position: u32, value: &Self::Value) -> impl Iterator<Item = u32>;
     /// Removes the visible value.
     fn clear(&mut self, position: u32);
     /// Adds the visible cells of `other`. Where both have a value, `later` may decide which one
@@ -77,9 +80,14 @@ pub trait OverlayCells: Clone + Debug + Default + PartialEq + Eq {
     /// The sum of the hashes of all cells, which is the same in every process.
     fn digest(&self) -> u64;
     fn heap_bytes(&self) -> usize;
+    /// The heap bytes of a value.
+    fn value_bytes(value: &Self::Value) -> usize;
     fn encode(&self, out: &mut Encoder);
     /// Reads what `encode` wrote.
     fn decode(from: &mut Decoder<'_>) -> Result<Self, Malformed>;
+    fn encode_value(value: &Self::Value, out: &mut Encoder);
+    /// Reads what `encode_value` wrote for a cell at `position`.
+    fn decode_value(position: u32, from: &mut Decoder<'_>) -> Result<Self::Value, Malformed>;
 }
 
 /// Which of two merged states has seen strictly more than the other.
@@ -101,22 +109,22 @@ impl Later {
 }
 
 /// An overlay cell that some nodes may not have yet, and that therefore keeps its tag.
-#[derive(Clone, Copy, Debug)]
-struct UnstableCell {
+#[derive(Clone, Debug)]
+struct UnstableCell<V> {
     tag: Tag,
     /// The cell's value, or `None` if it is reset.
-    value: Option<u8>,
+    value: Option<V>,
     /// The GC cycle in which the cell last changed here. It is local to this node and is not
     /// merged.
     gc_cycle: GcCycle,
 }
 
 /// Bits or registers over a string. The module documentation explains unstable and stable cells.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub struct Overlay<C: OverlayCells> {
     /// The unstable and stable cells together, as users see them.
     visible: C,
-    unstable: BTreeMap<C::Key, UnstableCell>,
+    unstable: BTreeMap<C::Key, UnstableCell<C::Value>>,
     /// For each writer, the latest stamp of its stable cells.
     stable: ReplicaMap<Stamp>,
     /// For each writer, the latest stamp of all its cells that this node has seen.
@@ -130,6 +138,14 @@ pub struct Overlay<C: OverlayCells> {
     /// have arrived.
     stable_reset: ReplicaMap<Stamp>,
     unsent_changes: UnsentChanges<C::Key>,
+}
+
+impl<C: OverlayCells> Default for Overlay<C> {
+    fn default() -> Self {
+        let (visible, unstable, unsent_changes) = Default::default();
+        let [stable, seen, reset_vector, stable_reset] = Default::default();
+        Overlay { visible, unstable, stable, seen, reset_vector, stable_reset, unsent_changes }
+    }
 }
 
 impl<C: OverlayCells> Overlay<C> {
@@ -167,13 +183,13 @@ impl<C: OverlayCells> Overlay<C> {
     }
 
     /// Writes a cell. The tag must be later than all tags in the overlay.
-    pub(crate) fn put(&mut self, write: &Write, position: u32, value: u8) {
-        let key = C::key(position, write.replica());
-        let gc_cycle = write.tombstones.gc_cycle();
-        let kept = if C::REPLACES { None } else { self.living(key) };
-        let value = kept.map_or(value, |kept| kept.max(value));
-        self.unstable.insert(key, UnstableCell { tag: write.tag, value: Some(value), gc_cycle });
-        self.visible.put(position, value);
+    pub(crate) fn put(&mut self, write: &Write, position: u32, value: C::Value) {
+        let (tag, gc_cycle) = (write.tag, write.tombstones.gc_cycle());
+        let key = C::key(position, tag);
+        self.visible.put(position, &value);
+        let cell = self.unstable.entry(key).or_insert(UnstableCell { tag, value: None, gc_cycle });
+        let kept = cell.value.take().filter(|kept| !C::REPLACES && C::is_below(&value, kept));
+        *cell = UnstableCell { tag, value: kept.or(Some(value)), gc_cycle };
         self.seen.raise(write.replica(), write.stamp());
         self.unsent_changes.note(key, self.unstable.len());
     }
@@ -214,16 +230,18 @@ impl<C: OverlayCells> Overlay<C> {
             self.apply_stable_reset(gc_cycle)
         };
         for (key, theirs) in &other.unstable {
-            if self.merge_unstable(*key, theirs, gc_cycle) {
-                dead.push(*key);
-            }
+            dead.extend(self.merge_unstable(*key, theirs, gc_cycle).map(|value| (*key, value)));
         }
         // Without stable cells, rebuilding all visible cells at once is correct and faster.
         must_rebuild |= !dead.is_empty() && self.stable.is_empty();
         if must_rebuild {
-            self.rebuild_visible();
+            self.visible = C::default();
         } else {
-            dead.into_iter().for_each(|key| self.rebuild_cell(key));
+            let positions = dead.iter().flat_map(|(key, it)| C::positions(C::position(*key), it));
+            positions.for_each(|position| self.visible.clear(position));
+        }
+        if must_rebuild || !dead.is_empty() {
+            self.show_unstable();
         }
         if must_join {
             self.join_stable(other, later);
@@ -244,7 +262,7 @@ impl<C: OverlayCells> Overlay<C> {
         });
         // A reset cell that has arrived again would look live to peers without the vector.
         let needs_vector =
-            |it: &UnstableCell| it.value.is_none() && self.reset_vector.includes(it.tag);
+            |it: &UnstableCell<_>| it.value.is_none() && self.reset_vector.includes(it.tag);
         if whole && !self.unstable.values().any(needs_vector) {
             let reset_vector = std::mem::take(&mut self.reset_vector);
             self.stable_reset = ReplicaMap::default();
@@ -305,16 +323,13 @@ impl<C: OverlayCells> Overlay<C> {
     }
 
     pub(crate) fn unstable_bytes(&self) -> usize {
-        self.unstable.len() * size_of::<(C::Key, UnstableCell)>()
+        let values = self.unstable.values().filter_map(|it| it.value.as_ref().map(C::value_bytes));
+        self.unstable.len() * size_of::<(C::Key, UnstableCell<C::Value>)>() + values.sum::<usize>()
     }
 
     /// The latest stamp of each writer's cells, unless the reset vector covers it.
     fn live_stamps(&self) -> impl Iterator<Item = Tag> {
         self.seen.tags().filter(|tag| !self.reset_vector.includes(*tag))
-    }
-
-    fn living(&self, key: C::Key) -> Option<u8> {
-        self.unstable.get(&key).and_then(|unstable| unstable.value)
     }
 
     /// Whether the resets of `other` remove the stable cells of this state. They remove all or
@@ -334,58 +349,56 @@ impl<C: OverlayCells> Overlay<C> {
     }
 
     /// Resets the unstable cells that another node has reset as stable ones. Returns those that
-    /// were live.
-    fn apply_stable_reset(&mut self, gc_cycle: GcCycle) -> Vec<C::Key> {
+    /// were live, with their values.
+    fn apply_stable_reset(&mut self, gc_cycle: GcCycle) -> Vec<(C::Key, C::Value)> {
         let mut dead = Vec::new();
         for (key, unstable) in &mut self.unstable {
-            if unstable.value.is_some() && self.stable_reset.includes(unstable.tag) {
-                (unstable.value, unstable.gc_cycle) = (None, gc_cycle);
-                dead.push(*key);
+            if let Some(value) =
+                unstable.value.take_if(|_| self.stable_reset.includes(unstable.tag))
+            {
+                unstable.gc_cycle = gc_cycle;
+                dead.push((*key, value));
             }
         }
         dead
     }
 
-    /// Merges an unstable cell of another state. Returns true if a visible value has to be rebuilt,
-    /// because it was reset or has become lower.
-    fn merge_unstable(&mut self, key: C::Key, theirs: &UnstableCell, gc_cycle: GcCycle) -> bool {
-        let value = theirs.value.filter(|_| !self.stable_reset.includes(theirs.tag));
-        let theirs = &UnstableCell { value, ..*theirs };
-        let mine = self.unstable.get(&key);
-        let is_update = mine.is_none_or(|mine| {
-            theirs.tag > mine.tag || (theirs.tag == mine.tag && theirs.value < mine.value)
-        });
-        if !is_update {
-            return false;
-        }
-        let before = self.living(key);
-        self.seen.raise(theirs.tag.replica, theirs.tag.stamp);
-        self.unstable.insert(key, UnstableCell { gc_cycle, ..*theirs });
-        if let Some(value) = theirs.value {
-            self.visible.put(C::position(key), value);
-        }
-        // A later value of one writer is lower only if the earlier one was reset in between.
-        let is_less = theirs.value.is_none() || (!C::REPLACES && theirs.value < before);
-        before.is_some() && is_less
-    }
-
-    /// Rebuilds the visible cells from the unstable ones alone.
-    fn rebuild_visible(&mut self) {
-        self.visible = C::default();
-        for (key, unstable) in &self.unstable {
-            if let Some(value) = unstable.value {
-                self.visible.put(C::position(*key), value);
+    /// Merges an unstable cell of another state. Returns the cell's earlier value if that must no
+    /// longer be visible, because it was reset or has become lower.
+    fn merge_unstable(
+        &mut self,
+        key: C::Key,
+        theirs: &UnstableCell<C::Value>,
+        gc_cycle: GcCycle,
+    ) -> Option<C::Value> {
+        let tag = theirs.tag;
+        let value = theirs.value.as_ref().filter(|_| !self.stable_reset.includes(tag));
+        let is_less = |mine: &C::Value| value.is_none_or(|value| C::is_below(value, mine));
+        let merged = || UnstableCell { tag, value: value.cloned(), gc_cycle };
+        let before = match self.unstable.entry(key) {
+            Entry::Vacant(place) => {
+                place.insert(merged());
+                None
             }
-        }
+            Entry::Occupied(mut place) => {
+                let mine = place.get();
+                if tag < mine.tag || tag == mine.tag && !mine.value.as_ref().is_some_and(is_less) {
+                    return None;
+                }
+                place.insert(merged()).value
+            }
+        };
+        self.seen.raise(tag.replica, tag.stamp);
+        value.into_iter().for_each(|value| self.visible.put(C::position(key), value));
+        // A later value of one writer is lower only if the earlier one was reset in between.
+        before.filter(|before| value.is_none() || !C::REPLACES && is_less(before))
     }
 
-    /// Rebuilds one visible cell from its unstable values.
-    fn rebuild_cell(&mut self, key: C::Key) {
-        let position = C::position(key);
-        self.visible.clear(position);
-        for (_, unstable) in self.unstable.range(keys_of::<C>(position)) {
-            if let Some(value) = unstable.value {
-                self.visible.put(position, value);
+    /// Makes the values of all unstable cells visible.
+    fn show_unstable(&mut self) {
+        for (key, unstable) in &self.unstable {
+            if let Some(value) = &unstable.value {
+                self.visible.put(C::position(*key), value);
             }
         }
     }
@@ -396,8 +409,9 @@ impl<C: OverlayCells> Overlay<C> {
         self.visible.join(&other.visible, later);
         self.stable.join(&other.stable);
         if C::REPLACES {
-            let keys: Vec<C::Key> = self.unstable.keys().copied().collect();
-            keys.into_iter().for_each(|key| self.rebuild_cell(key));
+            let reset = self.unstable.iter().filter(|(_, unstable)| unstable.value.is_none());
+            reset.for_each(|(key, _)| self.visible.clear(C::position(*key)));
+            self.show_unstable();
         }
     }
 }
@@ -409,7 +423,7 @@ impl Overlay<Bitmap> {
         other.unstable.iter().any(|(position, cell)| {
             self.seen.includes(cell.tag)
                 && !self.unstable.contains_key(position)
-                && cell.value.is_some_and(|bit| self.visible.get(*position) == Some(bit == 0))
+                && cell.value.is_some_and(|bit| self.visible.get(*position) == Some(!bit))
         })
     }
 }
@@ -426,21 +440,16 @@ impl<C: OverlayCells> PartialEq for Overlay<C> {
     }
 }
 
-impl PartialEq for UnstableCell {
-    fn eq(&self, other: &UnstableCell) -> bool {
-        (self.tag, self.value) == (other.tag, other.value)
+impl<V: PartialEq> PartialEq for UnstableCell<V> {
+    fn eq(&self, other: &UnstableCell<V>) -> bool {
+        (self.tag, &self.value) == (other.tag, &other.value)
     }
 }
 
 impl<C: OverlayCells> Eq for Overlay<C> {}
 
-/// The range of the keys of all unstable cells at a position, from any replica.
-fn keys_of<C: OverlayCells>(position: u32) -> RangeInclusive<C::Key> {
-    const LAST: Replica = Replica { node: u32::MAX, epoch: u32::MAX };
-    C::key(position, Replica::NOBODY)..=C::key(position, LAST)
-}
-
 /// The finalizer of splitmix64, by which cells are hashed.
+#[inline(always)]
 fn mix(cell: u64) -> u64 {
     let mut hash = cell.wrapping_add(0x9e37_79b9_7f4a_7c15);
     hash = (hash ^ hash >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);

@@ -1,147 +1,102 @@
 //! Registers of a HyperLogLog, as an overlay.
+//!
+//! A write that raises many registers, such as PFMERGE, is a single *wide* cell. Each wide cell has
+//! its own key and never changes, so it merges as a cell for each of its registers would.
 
 use super::{Later, OverlayCells};
-use crate::hll;
+use crate::hll::{RANK_LIMIT, REGISTERS, Registers};
+use crate::vector::vectorized;
 use crate::wire::{Decoder, Encoder};
 use either::{Left, Right};
-use headcount_base::Replica;
 use headcount_base::codec::Malformed;
+use headcount_base::{Replica, Tag};
+use std::sync::Arc;
 
-/// The maximum number of raised registers that are stored individually. With more of them, an array
-/// of all registers takes less memory.
-const SPARSE_MAX: usize = 1_024;
+/// The position of all wide cells.
+pub(crate) const WIDE: u32 = REGISTERS as u32;
 
-/// The ranks of the registers that were raised. A register with rank 0 only marks that the
-/// HyperLogLog exists.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// The visible registers, and the sum of their hashes.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RegisterRanks {
-    storage: RankStorage,
+    registers: Registers,
     digest: u64,
 }
 
-/// The two forms in which ranks are stored, as in the sparse and dense encodings of Redis.
+/// What a cell raises.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum RankStorage {
-    /// Registers with their ranks, ordered by register.
-    Sparse(Vec<(u16, u8)>),
-    Dense(Box<hll::Ranks>),
-}
-
-impl Default for RegisterRanks {
-    fn default() -> Self {
-        RegisterRanks { storage: RankStorage::Sparse(Vec::new()), digest: 0 }
-    }
+pub enum Raised {
+    /// The rank of the register at the cell's position.
+    One(u8),
+    /// The registers of a wide cell.
+    Many(Arc<Registers>),
 }
 
 impl RegisterRanks {
-    pub(crate) fn get(&self, register: u16) -> u8 {
-        match &self.storage {
-            RankStorage::Sparse(raised) => {
-                let at = raised.binary_search_by_key(&register, |(register, _)| *register);
-                at.map_or(0, |at| raised[at].1)
-            }
-            RankStorage::Dense(ranks) => ranks[usize::from(register) % hll::REGISTERS],
-        }
+    pub(crate) fn registers(&self) -> &Registers {
+        &self.registers
     }
 
-    /// Raises each of `ranks` to at least the rank held here.
-    pub(crate) fn raise(&self, ranks: &mut hll::Ranks) {
-        match &self.storage {
-            RankStorage::Dense(mine) => {
-                ranks
-                    .iter_mut()
-                    .zip(mine.iter())
-                    .for_each(|(rank, mine)| *rank = (*rank).max(*mine));
-            }
-            RankStorage::Sparse(raised) => {
-                for (register, mine) in raised {
-                    let rank = &mut ranks[usize::from(*register) % hll::REGISTERS];
-                    *rank = (*rank).max(*mine);
-                }
-            }
-        }
+    fn raise(&mut self, register: u16, rank: u8) {
+        let before = self.registers.raise(register, rank);
+        let digest = self.digest.wrapping_sub(hash(register, before));
+        self.digest = digest.wrapping_add(hash(register, rank.max(before)));
     }
 
-    fn rank_mut(&mut self, register: u16) -> &mut u8 {
-        if let RankStorage::Sparse(raised) = &self.storage
-            && raised.len() > SPARSE_MAX
-        {
-            let mut ranks = Box::new([0; hll::REGISTERS]);
-            self.raise(&mut ranks);
-            self.storage = RankStorage::Dense(ranks);
+    fn raise_all(&mut self, other: &Registers) {
+        if let (Registers::All(_), Registers::Listed(listed)) = (&self.registers, other) {
+            return listed.iter().for_each(|(register, rank)| self.raise(*register, *rank));
         }
-        match &mut self.storage {
-            RankStorage::Dense(ranks) => &mut ranks[usize::from(register) % hll::REGISTERS],
-            RankStorage::Sparse(raised) => {
-                let found = raised.binary_search_by_key(&register, |(register, _)| *register);
-                let at = found.unwrap_or_else(|at| {
-                    raised.insert(at, (register, 0));
-                    at
-                });
-                &mut raised[at].1
-            }
-        }
+        self.registers.join(other);
+        self.digest = digest_of(&self.registers);
     }
 }
 
 impl OverlayCells for RegisterRanks {
-    type Key = (u16, Replica);
-    const POSITION_MAX: u32 = hll::REGISTERS as u32 - 1;
-    const VALUE_MAX: u8 = hll::RANK_LIMIT;
+    /// The register and the writer. A wide cell has a higher number, which its stamp makes unique.
+    type Key = (u64, Replica);
+    type Value = Raised;
+    const POSITION_MAX: u32 = WIDE;
     const REPLACES: bool = false;
 
-    fn key(position: u32, writer: Replica) -> (u16, Replica) {
-        (position as u16, writer)
+    fn key(position: u32, tag: Tag) -> (u64, Replica) {
+        let beyond = if position == WIDE { tag.stamp.0 } else { 0 };
+        (u64::from(position).saturating_add(beyond), tag.replica)
     }
 
-    fn position((register, _): (u16, Replica)) -> u32 {
-        u32::from(register)
+    fn position((number, _): (u64, Replica)) -> u32 {
+        number.min(WIDE.into()) as u32
     }
 
-    fn put(&mut self, position: u32, value: u8) {
-        let register = position as u16;
-        let rank = self.rank_mut(register);
-        let before = *rank;
-        *rank = value.max(before);
-        let digest = self.digest.wrapping_sub(hash(register, before));
-        self.digest = digest.wrapping_add(hash(register, value.max(before)));
+    fn is_below(value: &Raised, other: &Raised) -> bool {
+        matches!((value, other), (Raised::One(rank), Raised::One(other)) if rank < other)
     }
 
-    fn shows(&self, position: u32, value: u8) -> bool {
-        !self.is_empty() && self.get(position as u16) >= value
+    fn put(&mut self, position: u32, value: &Raised) {
+        match value {
+            Raised::One(rank) => self.raise(position as u16, *rank),
+            Raised::Many(registers) => self.raise_all(registers),
+        }
     }
 
-    fn cells(&self) -> impl Iterator<Item = (u32, u8)> {
-        match &self.storage {
-            RankStorage::Sparse(raised) => {
-                Left(raised.iter().map(|(at, rank)| (u32::from(*at), *rank)))
-            }
-            RankStorage::Dense(ranks) => {
-                Right((0..).zip(ranks.iter().copied()).filter(|(_, rank)| *rank > 0))
-            }
+    fn positions(position: u32, value: &Raised) -> impl Iterator<Item = u32> {
+        match value {
+            Raised::One(_) => Left(std::iter::once(position)),
+            Raised::Many(registers) => Right(registers.each().map(|(register, _)| register.into())),
         }
     }
 
     fn clear(&mut self, position: u32) {
         let register = position as u16;
-        self.digest = self.digest.wrapping_sub(hash(register, self.get(register)));
-        match &mut self.storage {
-            RankStorage::Sparse(raised) => raised.retain(|(known, _)| *known != register),
-            RankStorage::Dense(ranks) => {
-                ranks[usize::from(register) % hll::REGISTERS] = 0;
-                if ranks.iter().all(|rank| *rank == 0) {
-                    self.storage = RankStorage::Sparse(Vec::new());
-                }
-            }
-        }
+        self.digest = self.digest.wrapping_sub(hash(register, self.registers.get(register)));
+        self.registers.clear(register);
     }
 
     fn join(&mut self, other: &RegisterRanks, _later: Option<Later>) {
-        other.cells().for_each(|(register, rank)| self.put(register, rank));
+        self.raise_all(&other.registers);
     }
 
     fn is_empty(&self) -> bool {
-        matches!(&self.storage, RankStorage::Sparse(raised) if raised.is_empty())
+        matches!(&self.registers, Registers::Listed(listed) if listed.is_empty())
     }
 
     fn digest(&self) -> u64 {
@@ -149,42 +104,64 @@ impl OverlayCells for RegisterRanks {
     }
 
     fn heap_bytes(&self) -> usize {
-        match &self.storage {
-            RankStorage::Sparse(raised) => raised.capacity() * size_of::<(u16, u8)>(),
-            RankStorage::Dense(_) => size_of::<hll::Ranks>(),
+        self.registers.heap_bytes()
+    }
+
+    fn value_bytes(value: &Raised) -> usize {
+        match value {
+            Raised::One(_) => 0,
+            Raised::Many(registers) => size_of::<Registers>() + registers.heap_bytes(),
         }
     }
 
-    /// Writes the number of registers, then for each its distance from the previous one and its
-    /// rank.
     fn encode(&self, out: &mut Encoder) {
-        out.varint(self.cells().count() as u64);
-        let mut next = 0;
-        for (register, rank) in self.cells() {
-            out.varint(u64::from(register - next));
-            out.byte(rank);
-            next = register + 1;
-        }
+        self.registers.encode_list(out);
     }
 
     fn decode(from: &mut Decoder<'_>) -> Result<RegisterRanks, Malformed> {
-        let mut ranks = RegisterRanks::default();
-        let mut next = 0_u64;
-        for _ in 0..from.reader().count(2)? {
-            let register = next.saturating_add(from.varint()?);
-            let rank = from.byte()?;
-            if register > u64::from(RegisterRanks::POSITION_MAX) || rank > RegisterRanks::VALUE_MAX
-            {
-                return Err(Malformed("a register out of range"));
-            }
-            ranks.put(register as u32, rank);
-            next = register + 1;
+        let registers = Registers::decode_list(from)?;
+        Ok(RegisterRanks { digest: digest_of(&registers), registers })
+    }
+
+    fn encode_value(value: &Raised, out: &mut Encoder) {
+        match value {
+            Raised::One(rank) => out.byte(*rank),
+            Raised::Many(registers) => registers.encode(out),
         }
-        Ok(ranks)
+    }
+
+    fn decode_value(position: u32, from: &mut Decoder<'_>) -> Result<Raised, Malformed> {
+        let value = match position {
+            WIDE => Some(Registers::decode(from)?).filter(|it| !it.is_empty()).map(Raised::from),
+            _ => Some(from.byte()?).filter(|rank| *rank <= RANK_LIMIT).map(Raised::One),
+        };
+        value.ok_or(Malformed("a value out of range"))
+    }
+}
+
+impl From<Registers> for Raised {
+    fn from(registers: Registers) -> Raised {
+        Raised::Many(Arc::new(registers))
+    }
+}
+
+fn digest_of(registers: &Registers) -> u64 {
+    match registers {
+        Registers::Listed(listed) => {
+            listed.iter().map(|(register, rank)| hash(*register, *rank)).fold(0, u64::wrapping_add)
+        }
+        Registers::All(ranks) => vectorized!({
+            let mut sum = 0_u64;
+            for (register, rank) in ranks.iter().enumerate() {
+                sum = sum.wrapping_add(hash(register as u16, *rank));
+            }
+            sum
+        }),
     }
 }
 
 /// Hashes a register. Rank 0, which only marks that the HyperLogLog exists, gives 0.
+#[inline(always)]
 fn hash(register: u16, rank: u8) -> u64 {
     if rank == 0 { 0 } else { super::mix(u64::from(register) << 8 | u64::from(rank)) }
 }

@@ -31,7 +31,7 @@ impl<C: OverlayCells> Overlay<C> {
                 FLAG_BITS,
             );
             out.stamp(unstable.tag.stamp);
-            unstable.value.into_iter().for_each(|value| out.byte(value));
+            unstable.value.iter().for_each(|value| C::encode_value(value, out));
         }
         if !self.stable.is_empty() {
             self.visible.encode(out);
@@ -51,14 +51,12 @@ impl<C: OverlayCells> Overlay<C> {
             let position = position.ok_or(Malformed("a cell out of range"))?;
             let (replica, flags) = from.replica_and(FLAG_BITS)?;
             let tag = Tag::new(from.stamp()?, replica);
-            let value = if flags & RESET != 0 { None } else { Some(from.byte()?) };
-            if value.is_some_and(|value| value > C::VALUE_MAX) {
-                return Err(Malformed("a value out of range"));
-            }
+            let value =
+                (flags & RESET == 0).then(|| C::decode_value(position, from)).transpose()?;
             if overlay
                 .unstable
                 .last_key_value()
-                .is_some_and(|(last, _)| *last >= C::key(position, replica))
+                .is_some_and(|(last, _)| *last >= C::key(position, tag))
             {
                 return Err(Malformed("cells out of order"));
             }

@@ -43,7 +43,7 @@ impl Garbage {
         now: Now,
     ) {
         let are_upgraded = facts.peers.common_version() > ProtocolVersion::OLDEST;
-        keyspace.tokens().set_peers_know_short_periods(are_upgraded);
+        keyspace.set_upgraded_peers(are_upgraded);
         keyspace.retries().cancel_repeats(now.wall_ms.get());
         keyspace.retries().expire_repeats(data_age_ms, now.wall_ms.get());
         self.folding.retried_writers = keyspace.retries().writers();

@@ -13,9 +13,6 @@ use headcount_base::Tag;
 use headcount_crdt::{Deadline, Key, Kind, LayeredBase, StringParts, Write};
 use std::ops::{ControlFlow, Range};
 
-/// Number of bytes of a string that are read at once, so that a piece fits into the L1 cache.
-const PIECE_BYTES: usize = 4_096;
-
 impl Keys<'_> {
     /// The length of the visible string in bytes; `None` if there is no such key.
     pub fn string_len(&self, key: KeyRef<'_>) -> Result<Option<usize>, AccessError> {
@@ -29,19 +26,10 @@ impl Keys<'_> {
     /// A bit of the visible string; `None` if the string is shorter or the key does not exist.
     pub fn bit(&self, key: KeyRef<'_>, offset: u32) -> Result<Option<bool>, AccessError> {
         let Some(entry) = self.entry_touched(key)? else { return Ok(None) };
-        let (at, mut byte) = (offset as usize / 8, [0]);
-        let is_there = match entry.layered(self.now_ms) {
-            Some(layered) => {
-                layered.read_at(at, &mut byte);
-                at < layered.len_bytes()
-            }
-            None => {
-                let string = entry.string(self.now_ms)?;
-                let found = string.as_deref().and_then(|string| string.get(at));
-                found.inspect(|found| byte = [**found]).is_some()
-            }
-        };
-        Ok(is_there.then_some(byte[0] >> (7 - offset % 8) & 1 != 0))
+        match entry.layered(self.now_ms) {
+            Some(layered) => Ok(layered.bit(offset)),
+            None => Ok(entry.string(self.now_ms)?.and_then(|string| bit_of(&string, offset))),
+        }
     }
 
     /// Reads the visible string from `offset` on. Bytes beyond its end, or of a missing key, are
@@ -97,15 +85,7 @@ impl Keys<'_> {
             let _ = string.get(range.clone()).map(|piece| look(range.start, piece));
             return Ok(true);
         };
-        let range = window(layered.len_bytes());
-        let mut piece = [0; PIECE_BYTES];
-        for offset in range.clone().step_by(PIECE_BYTES) {
-            let piece = &mut piece[..PIECE_BYTES.min(range.end - offset)];
-            layered.read_at(offset, piece);
-            if look(offset, piece).is_break() {
-                break;
-            }
-        }
+        layered.read_pieces(window(layered.len_bytes()), look);
         Ok(true)
     }
 
@@ -257,18 +237,11 @@ impl Entry {
     /// Whether writing these bits changes what users see. If not, clients that watch the key are
     /// not notified.
     fn shows_other_bits(&self, now_ms: u64, mut bits: impl Iterator<Item = (u32, bool)>) -> bool {
-        let layered = self.layered(now_ms);
-        let string = if layered.is_none() { self.string(now_ms).ok().flatten() } else { None };
-        let string = string.as_deref().unwrap_or_default();
-        let len_bytes = layered.as_ref().map_or(string.len(), |layered| layered.len_bytes());
-        bits.any(|(offset, bit)| {
-            let (at, mut byte) = (offset as usize / 8, [0]);
-            match &layered {
-                Some(layered) => layered.read_at(at, &mut byte),
-                None => byte[0] = string.get(at).copied().unwrap_or(0),
-            }
-            at >= len_bytes || (byte[0] & (1 << (7 - offset % 8)) != 0) != bit
-        })
+        if let Some(layered) = self.layered(now_ms) {
+            return bits.any(|(offset, bit)| layered.bit(offset) != Some(bit));
+        }
+        let string = self.string(now_ms).ok().flatten();
+        bits.any(|(offset, bit)| bit_of(string.as_deref().unwrap_or_default(), offset) != Some(bit))
     }
 
     /// The string as a base with bits over it, so that a range can be read without building all of
@@ -276,6 +249,11 @@ impl Entry {
     fn layered(&self, now_ms: u64) -> Option<LayeredBase<'_>> {
         self.reading(now_ms)?.layered()
     }
+}
+
+/// A bit of a string; `None` if the string is shorter.
+fn bit_of(string: &[u8], offset: u32) -> Option<bool> {
+    string.get(offset as usize / 8).map(|byte| byte & 0x80 >> (offset % 8) != 0)
 }
 
 /// Writes bits; returns whether the string has changed.

@@ -4,24 +4,61 @@ use crate::forms::{AccessError, State, StringChange};
 use crate::key::KeyRef;
 use crate::scope::Keys;
 use crate::scope::Notice;
-use headcount_crdt::hll::{self, HllEncoding, HllError};
+use headcount_crdt::hll::{self, HllEncoding, HllError, Registers};
 use headcount_crdt::{Key, Write};
+use std::borrow::Cow;
 
 /// If a command raises at most this many registers, the log records only their bytes, not the whole
 /// string.
-const LOGGED_ALONE_MAX: usize = 16;
+const LOGGED_ALONE_MAX: usize = 64;
+/// A command that raises at least this many registers writes them as one wide overlay cell.
+const WIDE_MIN: usize = 8;
+
+/// The registers of a HyperLogLog, and the encoding of its string.
+type EncodedRegisters<'a> = (Cow<'a, Registers>, HllEncoding);
 
 impl Keys<'_> {
     /// PFADD, PFMERGE on a node that stores registers as overlay cells: raises registers, creating
     /// a missing key, and keeps the deadline. The caller has checked the type, and that the ranks
     /// are higher than the stored ones.
     pub fn raise_registers(&mut self, key: KeyRef<'_>, raised: &[(u16, u8)]) {
-        // A register of rank 0 marks a HyperLogLog without elements.
-        let raised = if raised.is_empty() { &[(0, 0)] } else { raised };
-        let raise = |whole: &mut Key, write: &Write| {
-            whole.raise_registers(write, raised.iter().copied());
+        self.join_registers(key, Registers::of_list(raised.to_vec()));
+    }
+
+    /// As [`Keys::raise_registers`], for registers that are decoded.
+    pub fn join_registers(&mut self, key: KeyRef<'_>, raised: Registers) {
+        let knows_wide_cells = self.keyspace.history.has_upgraded_peers();
+        let raise = |whole: &mut Key, write: &Write| match raised.len() {
+            // A register of rank 0 marks a HyperLogLog without elements.
+            0 => whole.raise_registers(write, [(0, 0)]),
+            WIDE_MIN.. if knows_wide_cells => whole.raise_together(write, raised),
+            _ => whole.raise_registers(write, raised.each()),
         };
         self.put_cells(key, Notice::ALL, |_, _| true, raise);
+    }
+
+    /// PFMERGE on a node that edits the string in place: raises registers, creating a missing key.
+    /// The string becomes dense if `is_dense` is set.
+    pub fn merge_in_string(
+        &mut self,
+        key: KeyRef<'_>,
+        raised: Registers,
+        is_dense: bool,
+        sparse_max_bytes: usize,
+    ) -> Result<Result<(), HllError>, AccessError> {
+        let was_dense = hll::form(self.only_string(key)?) == Ok(HllEncoding::Dense);
+        if !is_dense || was_dense && raised.len() <= LOGGED_ALONE_MAX {
+            let raised: Vec<(u16, u8)> = raised.each().collect();
+            return Ok(self.raise_in_string(key, &raised, true, sparse_max_bytes)?.map(|_| ()));
+        }
+        self.edit_string(key, Notice::ALL, |string| {
+            (raise_densely(string, raised), StringChange::All)
+        })
+    }
+
+    /// The string of a key, if it is stored as nothing else. Otherwise an empty one.
+    fn only_string(&self, key: KeyRef<'_>) -> Result<&[u8], AccessError> {
+        Ok(self.entry(key)?.and_then(|entry| entry.state.only_string()).unwrap_or_default())
     }
 
     /// PFADD, PFMERGE on a node that edits the string in place: returns whether a register was
@@ -34,12 +71,8 @@ impl Keys<'_> {
         is_merge: bool,
         sparse_max_bytes: usize,
     ) -> Result<Result<bool, HllError>, AccessError> {
-        let string =
-            self.entry(key)?.and_then(|entry| entry.state.only_string()).unwrap_or_default();
-        if is_merge
-            || raised.len() > LOGGED_ALONE_MAX
-            || hll::form(string) != Ok(HllEncoding::Dense)
-        {
+        let string = self.only_string(key)?;
+        if raised.len() > LOGGED_ALONE_MAX || hll::form(string) != Ok(HllEncoding::Dense) {
             return self.edit_string(key, Notice::ALL, |string| {
                 let raised = raise(string, raised, is_merge, sparse_max_bytes);
                 let change =
@@ -77,10 +110,18 @@ impl Keys<'_> {
         })
     }
 
-    /// The ranks of a HyperLogLog that has overlay cells; `None` if it is stored only as a string.
-    pub fn held_ranks(&self, key: KeyRef<'_>) -> Result<Option<Box<hll::Ranks>>, AccessError> {
+    /// The registers of a HyperLogLog; `None` if there is no such key. One that has overlay cells
+    /// counts as sparse.
+    pub fn registers(
+        &self,
+        key: KeyRef<'_>,
+    ) -> Result<Result<Option<EncodedRegisters<'_>>, HllError>, AccessError> {
         let reading = self.entry(key)?.and_then(|entry| entry.reading(self.now_ms));
-        Ok(reading.and_then(|reading| reading.ranks()))
+        if let Some(registers) = reading.and_then(|reading| reading.registers()) {
+            return Ok(Ok(Some((registers, HllEncoding::Sparse))));
+        }
+        let decode = |text: &[u8]| Ok((Cow::Owned(Registers::of_string(text)?), hll::form(text)?));
+        Ok(self.string(key)?.as_deref().map(decode).transpose())
     }
 
     /// Those of the given registers whose ranks are higher than the stored ones. Returns `None` if
@@ -108,8 +149,8 @@ impl Keys<'_> {
     pub fn cardinality(&mut self, key: KeyRef<'_>) -> Result<Result<u64, HllError>, AccessError> {
         let Some(entry) = self.entry_touched(key)? else { return Ok(Ok(0)) };
         if let State::Whole(whole) = &*entry.state {
-            let ranks = || whole.key.reading(self.now_ms)?.ranks();
-            let known = whole.cardinality.get_or_find(|| Some(hll::estimate(&*ranks()?)));
+            let estimate = || Some(whole.key.reading(self.now_ms)?.registers()?.estimate());
+            let known = whole.cardinality.get_or_find(estimate);
             if let Some(known) = known {
                 return Ok(Ok(known));
             }
@@ -162,4 +203,16 @@ fn raise(
         hll::make_stale(string);
     }
     Ok(rose)
+}
+
+/// Raises registers of a HyperLogLog, or of an empty string, makes it dense, and marks its
+/// cardinality as stale.
+fn raise_densely(string: &mut Vec<u8>, mut raised: Registers) -> Result<(), HllError> {
+    match string.is_empty() {
+        true => *string = hll::empty(),
+        false => raised.join(&Registers::of_string(string)?),
+    }
+    hll::put_dense(string, &raised.into_ranks());
+    hll::make_stale(string);
+    Ok(())
 }

@@ -14,7 +14,7 @@
 use super::keyspace::Keyspace;
 use headcount_crdt::{GcCycle, Tombstones};
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicU8, AtomicU64};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64};
 
 /// How long deletions leave tombstones after a state from a backup was merged. The rest of that
 /// backup could otherwise bring back what is deleted meanwhile.
@@ -43,11 +43,16 @@ pub(crate) struct HistoryPolicy {
     regime: AtomicU8,
     /// When a state from a backup was last merged (Unix milliseconds); 0 if none was.
     merged_backup_ms: AtomicU64,
+    has_upgraded_peers: AtomicBool,
 }
 
 impl HistoryPolicy {
     pub(crate) fn new(history: ChangeHistory) -> HistoryPolicy {
-        HistoryPolicy { regime: AtomicU8::new(history as u8), merged_backup_ms: AtomicU64::new(0) }
+        HistoryPolicy {
+            regime: AtomicU8::new(history as u8),
+            merged_backup_ms: AtomicU64::new(0),
+            has_upgraded_peers: AtomicBool::new(false),
+        }
     }
 
     /// Starts to track changes for a log. The caller holds all shards exclusively.
@@ -84,10 +89,17 @@ impl HistoryPolicy {
         self.has_peers()
     }
 
-    /// Whether a drain may report only the changed ranges of a long string. Peers need all of it.
+    /// Whether the node has peers, and all of them know what release 0.6.0 sends: short periods of
+    /// ONCE, wide overlay cells and patches.
+    #[inline(always)]
+    pub(crate) fn has_upgraded_peers(&self) -> bool {
+        self.has_upgraded_peers.load(Relaxed)
+    }
+
+    /// Whether a drain may report only the changed ranges of a long string.
     #[inline(always)]
     pub(crate) fn drains_patches(&self) -> bool {
-        !self.has_peers()
+        !self.has_peers() || self.has_upgraded_peers()
     }
 
     /// Whether merged and loaded lists take the chunked form, which has no room for tombstones.
@@ -135,6 +147,13 @@ impl Keyspace {
     #[inline(always)]
     pub fn has_peers(&self) -> bool {
         self.history.has_peers()
+    }
+
+    /// Tells the store whether all other members run release 0.6.0 or a later one.
+    pub fn set_upgraded_peers(&self, are_upgraded: bool) {
+        if self.history.has_upgraded_peers() != are_upgraded {
+            self.history.has_upgraded_peers.store(are_upgraded, Relaxed);
+        }
     }
 
     /// Records that no other node has any of this node's data, so that deletions need no

@@ -157,6 +157,27 @@ fn two_sides_of_a_cut_come_together() {
     assert_eq!([a.tombstones(50_000), b.tombstones(50_000)], [0, 0]);
 }
 
+/// PFMERGE into a new key, on two nodes at once. A cell for each register would take 80 kB.
+#[test]
+fn merged_hyperloglogs_travel_packed_and_meet_in_their_union() {
+    let ranks_of = |elements: std::ops::Range<u32>| {
+        hll::Registers::of_list(elements.map(|it| hll::hash(&it.to_le_bytes())).collect())
+            .to_ranks()
+    };
+    let mut mesh = mesh();
+    for (node, elements) in [(0, 0..100_000), (1, 50_000..150_000)] {
+        let raised = hll::Registers::All(ranks_of(elements));
+        on(&mesh.nodes[node], b"h", 2_000, |keys, key| keys.join_registers(key, raised));
+    }
+    let bytes: usize = (2_000..2_100).map(|ms| mesh.step(ms)).sum();
+    assert!(bytes < 4 * 14_000, "{bytes} bytes for two writers with two peers each");
+    let union = vec![Some(hll::of_ranks(&ranks_of(0..150_000), 3_000)); 3];
+    assert!(texts(&mesh, b"h", 2_100) == union);
+    mesh.run(2_100..20_000);
+    assert!(all_is_plain(&mesh, 20_000) && texts(&mesh, b"h", 20_000) == union);
+    assert_eq!(roots(&mesh), [roots(&mesh)[0]; 3]);
+}
+
 /// The cardinality is cached beside the registers, which may lie over a HyperLogLog that was set.
 #[test]
 fn the_cardinality_follows_each_register_that_rises() {

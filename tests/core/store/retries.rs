@@ -159,7 +159,7 @@ impl World {
     }
 
     fn count(&mut self, node: usize, token: Option<usize>, by: i64) {
-        self.mesh.nodes[node].tokens().set_peers_know_short_periods(self.has_short_periods[node]);
+        self.mesh.nodes[node].set_upgraded_peers(self.has_short_periods[node]);
         let (mut keys, expires_at_ms) =
             (self.open(node), self.mesh.now_ms + self.retentions_ms[node]);
         let name = token.map(usize::to_le_bytes);

@@ -234,8 +234,10 @@ fn a_new_hyperloglog_has_its_usual_size_and_merges_later() {
     site.wait(DAY_MS);
     for node in 0..NODES {
         let first = |name| {
-            let ranks = site.cluster.with_key(node, name, |keys, key| keys.held_ranks(key).ok());
-            ranks.flatten().flatten().expect("a HyperLogLog")[..3].to_vec()
+            let ranks = site.cluster.with_key(node, name, |keys, key| {
+                Some(keys.registers(key).ok()?.ok()??.0.to_ranks())
+            });
+            ranks.flatten().expect("a HyperLogLog")[..3].to_vec()
         };
         assert_eq!(["new", "old"].map(first), [[2, 3, 2], [0, 0, 3]], "node {node}");
     }

@@ -13,8 +13,6 @@ use headcount_crdt::Key;
 use parking_lot::Mutex;
 use smallvec::SmallVec;
 use std::ops::RangeInclusive;
-use std::sync::atomic::AtomicBool;
-use std::sync::atomic::Ordering::Relaxed;
 
 /// Maximum number of expired pages that leave the index while their shard is locked once.
 const EXPIRED_AT_ONCE: usize = 4_096;
@@ -39,7 +37,6 @@ pub struct TokenUsage {
 pub struct TokenState {
     /// Finds tokens in their pages. No other lock is taken while this one is held.
     index: Mutex<TokenIndex>,
-    peers_know_short_periods: AtomicBool,
     /// The commands that have run more than once under a token.
     pub(crate) repeats: Repeats,
     /// The records that have large replies.
@@ -88,15 +85,8 @@ pub struct Tokens<'k> {
 impl Tokens<'_> {
     /// Whether new counts may have short periods, in which 0.5.0 cancels nothing.
     pub(crate) fn has_short_periods(self) -> bool {
-        let once = &self.keyspace.once;
-        once.peers_know_short_periods.load(Relaxed) && !once.repeats.has_many_cancellers()
-    }
-
-    /// Tells the store whether all other members cancel repeated increments in short periods.
-    pub fn set_peers_know_short_periods(self, all_know_them: bool) {
-        if self.keyspace.once.peers_know_short_periods.load(Relaxed) != all_know_them {
-            self.keyspace.once.peers_know_short_periods.store(all_know_them, Relaxed);
-        }
+        self.keyspace.history.has_upgraded_peers()
+            && !self.keyspace.once.repeats.has_many_cancellers()
     }
 
     /// Follows a change of a key that may have tokens.

@@ -49,9 +49,10 @@ fn a_deletion_removes_plain_bits() {
 /// The deletion must reach these nodes all the same.
 #[test]
 fn a_deletion_of_stable_cells_removes_them_where_they_are_unstable() {
-    let puts: [fn(&mut Key, &Write, u16); 2] = [
+    let puts: [fn(&mut Key, &Write, u16); 3] = [
         |key, write, at| key.put_bits(write, [(at.into(), true)]),
         |key, write, at| key.raise_registers(write, [(at, 1)]),
+        |key, write, at| key.raise_together(write, hll::Registers::of_list(vec![(at, 1), (99, 2)])),
     ];
     for put in puts {
         let (mut fresh, mut unseen) = (Key::default(), Key::default());

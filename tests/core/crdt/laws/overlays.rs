@@ -18,6 +18,8 @@ enum Op {
     Bit(u32, bool),
     /// Raises a register of a HyperLogLog.
     Raise(u16, u8),
+    /// Raises several registers by one wide cell.
+    RaiseTogether(Vec<(u16, u8)>),
     Set(u8),
     Delete,
 }
@@ -71,8 +73,11 @@ impl History {
         }
         for register in 0..PLACES as u16 {
             let living = seen.iter().filter(|id| !self.is_reset(seen, **id));
-            let ranks = living.filter_map(|id| match self.0[*id].op {
-                Op::Raise(at, rank) if at == register => Some(rank),
+            let ranks = living.filter_map(|id| match &self.0[*id].op {
+                Op::Raise(at, rank) if *at == register => Some(*rank),
+                Op::RaiseTogether(all) => {
+                    all.iter().filter(|(at, _)| *at == register).map(|(_, rank)| *rank).max()
+                }
                 _ => None,
             });
             view.ranks.extend(ranks.max().map(|rank| (register, rank)));
@@ -191,6 +196,9 @@ impl World {
                     return;
                 }
                 at.key.raise_registers(&write, [(*register, *rank)]);
+            }
+            Op::RaiseTogether(all) => {
+                at.key.raise_together(&write, hll::Registers::of_list(all.clone()));
             }
             Op::Set(string) => at.key.set_string(&write, &[*string; 3], Deadline::Keep),
             Op::Delete => at.key.delete(&write),
@@ -342,8 +350,12 @@ fn bit_ops() -> impl Strategy<Value = Op> + Clone {
 }
 
 fn register_ops() -> impl Strategy<Value = Op> + Clone {
-    let raise = (0..PLACES as u16, 1u8..6).prop_map(|(at, rank)| Op::Raise(at, rank));
-    prop_oneof![8 => raise, 1 => Just(Op::Delete)]
+    let raised = (0..PLACES as u16, 1u8..6);
+    prop_oneof![
+        6 => raised.clone().prop_map(|(at, rank)| Op::Raise(at, rank)),
+        2 => prop::collection::vec(raised, 1..4).prop_map(Op::RaiseTogether),
+        1 => Just(Op::Delete),
+    ]
 }
 
 fn told_and_collected_they_are_what_happened(steps: &[Step]) -> Result<(), TestCaseError> {

@@ -1,7 +1,6 @@
 //! HyperLogLogs. Each register is first raised by one command, and always to the same rank.
 
 use super::{Acted, Atom, Change, Seen, Task};
-use headcount_crdt::hll;
 use headcount_store::{KeyRef, Keys};
 use std::collections::BTreeSet;
 
@@ -12,16 +11,13 @@ pub fn look(keys: &Keys<'_>, key: KeyRef<'_>) -> Result<Seen, String> {
 }
 
 fn raised(keys: &Keys<'_>, key: KeyRef<'_>) -> Result<BTreeSet<Atom>, String> {
-    let ranks = match keys.held_ranks(key).map_err(|error| format!("{error:?}"))? {
-        Some(ranks) => ranks,
-        None => match keys.string(key).map_err(|error| format!("{error:?}"))? {
-            None => return Ok(BTreeSet::new()),
-            Some(text) => hll::ranks(&text).map_err(|error| format!("{error:?}"))?,
-        },
+    let read = keys.registers(key).map_err(|error| format!("{error:?}"))?;
+    let Some((registers, _)) = read.map_err(|error| format!("{error:?}"))? else {
+        return Ok(BTreeSet::new());
     };
     let mut atoms = BTreeSet::new();
-    for (register, rank) in (0u16..).zip(ranks.iter()).filter(|(_, rank)| **rank > 0) {
-        if *rank != rank_of(register) {
+    for (register, rank) in registers.each().filter(|(_, rank)| *rank > 0) {
+        if rank != rank_of(register) {
             return Err(format!("register {register} has rank {rank}"));
         }
         atoms.insert(Atom::from(register));
