@@ -11,6 +11,7 @@ mod hand_over;
 mod handshake;
 mod journal;
 mod journal_records;
+mod patches;
 mod payloads;
 mod pitfalls;
 mod protocol_versions;

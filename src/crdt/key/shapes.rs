@@ -22,8 +22,8 @@ pub enum Delta<'a> {
     /// The id of a hash that has never had a deadline, and this replica's count of one field.
     FieldCount(Tag, &'a CountDelta<'a>),
     Key(&'a Key),
-    /// A change within a long string. Only the log of a node without peers records it.
-    Patch(StringPatch<'a>),
+    /// A change within a long string.
+    Patch(&'a StringPatch<'a>),
     /// The key was removed without a tombstone. Only the log of a node without peers records this.
     Removed,
     /// This member of the key's only collection was removed without a tombstone. Only the log of a
@@ -41,19 +41,20 @@ pub enum DecodedState<'a> {
     /// As `Members`, for a hash with one count of one field.
     FieldCount(Tag, DeadlineRegister, CountDelta<'a>),
     Key(Box<Key>),
+    /// A change within a long string. It is no state by itself, so as a key it is empty.
+    Patch(StringPatch<'a>),
 }
 
 /// A decoded change of a key, as a log has recorded it.
 #[derive(Clone, Debug)]
 pub enum KeyDelta<'a> {
     State(DecodedState<'a>),
-    Patch(StringPatch<'a>),
     Removed,
     RemovedMember(&'a [u8]),
 }
 
 impl Delta<'_> {
-    /// The delta as a peer decodes it; `None` for those that only logs contain.
+    /// The delta as a peer decodes it; `None` for a patch or a removal.
     pub fn to_key(&self) -> Option<Key> {
         let mut out = Encoder::new(Stamp::NEVER);
         out.delta(self);
@@ -73,6 +74,7 @@ impl DecodedState<'_> {
                 delta.max_stamp().max(deadline.tag().stamp).max(id.stamp)
             }
             DecodedState::Key(key) => key.max_stamp(),
+            DecodedState::Patch(patch) => patch.stamp,
         }
     }
 
@@ -82,7 +84,7 @@ impl DecodedState<'_> {
             DecodedState::Members(.., delta) => delta.for_each_name(visit),
             DecodedState::FieldCount(.., delta) => visit(delta.name()),
             DecodedState::Key(key) => key.for_each_member_name(visit),
-            DecodedState::Plain(_) | DecodedState::Count(_) => {}
+            DecodedState::Plain(_) | DecodedState::Count(_) | DecodedState::Patch(_) => {}
         }
     }
 
@@ -104,6 +106,7 @@ impl DecodedState<'_> {
                 DecodedState::Members(id, deadline, delta.to_members()).into_key()
             }
             DecodedState::Key(key) => *key,
+            DecodedState::Patch(_) => Key::default(),
         }
     }
 }
@@ -126,7 +129,6 @@ impl KeyDelta<'_> {
     pub fn max_stamp(&self) -> Stamp {
         match self {
             KeyDelta::State(state) => state.max_stamp(),
-            KeyDelta::Patch(patch) => patch.stamp,
             KeyDelta::Removed | KeyDelta::RemovedMember(_) => Stamp::NEVER,
         }
     }

@@ -22,6 +22,8 @@ const MORE: u8 = 32;
 const NO_GENERATION: u8 = 64;
 /// The byte that replaces the generations before a [`StringPatch`](crate::StringPatch).
 const PATCH: u8 = NO_GENERATION | COUNTER;
+/// As [`PATCH`], if the patch does not have exactly one part.
+const COUNTED_PATCH: u8 = PATCH | MORE;
 /// The byte that replaces the generations of a key that was removed.
 const REMOVED: u8 = NO_GENERATION | SET;
 /// The byte that replaces the generations before the name of a removed member.
@@ -40,8 +42,8 @@ impl Encoder {
         }
     }
 
-    /// Encodes a delta, which [`Decoder::delta`] reads. Patches and removals may only go into logs:
-    /// [`Decoder::key`] rejects them.
+    /// Encodes a delta, which [`Decoder::delta`] reads. Removals may only go into logs:
+    /// [`Decoder::state`] rejects them.
     pub fn delta(&mut self, delta: &Delta<'_>) {
         match delta {
             Delta::Plain(plain) => self.plain(plain),
@@ -64,7 +66,7 @@ impl Encoder {
             }
             Delta::Key(key) => self.key(key),
             Delta::Patch(patch) => {
-                self.byte(PATCH);
+                self.byte(if patch.parts.len() == 1 { PATCH } else { COUNTED_PATCH });
                 self.string_patch(patch);
             }
             Delta::Removed => self.byte(REMOVED),
@@ -144,7 +146,6 @@ impl<'a> Decoder<'a> {
     pub fn delta(&mut self) -> Result<KeyDelta<'a>, Malformed> {
         let start = self.checkpoint();
         match self.byte()? {
-            PATCH => Ok(KeyDelta::Patch(self.string_patch()?)),
             REMOVED => Ok(KeyDelta::Removed),
             REMOVED_MEMBER => Ok(KeyDelta::RemovedMember(self.bytes()?)),
             _ => {
@@ -154,7 +155,7 @@ impl<'a> Decoder<'a> {
         }
     }
 
-    /// Reads a key like [`Decoder::key`], but builds no [`Key`] for the common shapes.
+    /// Reads a key like [`Decoder::key`], or a patch. Builds no [`Key`] for the common shapes.
     pub fn state(&mut self) -> Result<DecodedState<'a>, Malformed> {
         let mut state = DecodedState::default();
         self.read_state(&mut state)?;
@@ -173,8 +174,8 @@ impl<'a> Decoder<'a> {
         Ok(())
     }
 
-    /// Reads a key that has only one generation, and a single type in it. Returns false for any
-    /// other.
+    /// Reads a patch, or a key that has only one generation and a single type in it. Returns false
+    /// for any other key.
     fn common_state(&mut self, state: &mut DecodedState<'a>) -> Result<bool, Malformed> {
         let flags = self.byte()?;
         let kind = match flags & !(ID | DEADLINE | AT) {
@@ -183,6 +184,10 @@ impl<'a> Decoder<'a> {
             OTHERS => {
                 let others = u16::from(self.byte()?) << 8;
                 Kind::ALL.iter().copied().find(|kind| others != 0 && flag_of(*kind) == others)
+            }
+            PATCH | COUNTED_PATCH if flags & (ID | DEADLINE | AT) == 0 => {
+                *state = DecodedState::Patch(self.string_patch(flags == COUNTED_PATCH)?);
+                return Ok(true);
             }
             _ => None,
         };

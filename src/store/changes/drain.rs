@@ -255,9 +255,19 @@ impl<'a> Drain<'a> {
         let Some(entry) = shard.at_mut(position) else { return };
         let is_multi_key = entry.flags.has(GROUPED);
         let peers = Peers { active: &self.active, keyspace: self.keyspace };
-        entry.drain(self.keyspace.me(), &stable, dirty.since, Some(peers), |name, delta| {
+        let me = self.keyspace.me();
+        let mut sink = |name: &[u8], delta: &Delta<'_>| {
             (self.sink)(Drained { db, name, delta, is_multi_key });
-        });
+        };
+        // Peers forward the states of a multi-key command, and a patch is no state.
+        let may_patch =
+            entry.is_sent_in_patches() && !is_multi_key && !entry.is_stable(&stable, me);
+        if !(may_patch
+            && self.keyspace.history.drains_patches()
+            && entry.drain_patch(me, &mut sink))
+        {
+            entry.drain(me, &stable, dirty.since, Some(peers), sink);
+        }
         entry.state.shrink_emptied();
         if !entry.is_compact() {
             self.keyspace.set_aside_superseded(db, shard, position);
@@ -279,9 +289,7 @@ impl<'a> Drain<'a> {
             sink(&entry.name, &Delta::Key(&part));
             return false;
         }
-        if let Some((name, patches)) = entry.take_patches(me).filter(|_| !is_stable) {
-            patches.into_iter().for_each(|patch| sink(name, &Delta::Patch(patch)));
-            entry.flags.lower(DIRTY | GROUPED | PARTLY_DIRTY);
+        if !is_stable && entry.drain_patch(me, &mut sink) {
             return true;
         }
         entry.drain(me, &stable, dirty.since, None, sink);
@@ -355,6 +363,7 @@ impl Entry {
         let omits_others =
             is_partial && peers.is_some_and(|it| it.omit_other_counts_of(self, since));
         self.flags.lower(DIRTY | GROUPED | PARTLY_DIRTY);
+        self.forget_parts();
         if !self.is_stable(stable, me) {
             if let Some(plain) = self.plain(me) {
                 let renewal = (is_partial && plain.counted.is_none()).then(|| renewal_of(&plain));

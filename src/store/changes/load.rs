@@ -4,13 +4,12 @@
 //! that a deadline revives is not forwarded: the batch that did so follows in the log.
 
 use super::Readers;
-use crate::forms::{Entry, State, StringChange};
 use crate::key::KeyRef;
 use crate::table::{
     Cause, Change, EntrySummary, Keyspace, Shard, load_entries, lock_number, shard_count,
 };
-use headcount_base::{Replica, Stamp, Tag};
-use headcount_crdt::{DecodedState, KeyDelta, StringPatch};
+use headcount_base::Stamp;
+use headcount_crdt::{DecodedState, KeyDelta};
 use std::sync::atomic::Ordering::Relaxed;
 
 /// A key and its delta, as read from disk.
@@ -87,6 +86,9 @@ impl Loader<'_> {
         let key = loaded.key;
         self.note_external_writer(&loaded.delta);
         match &loaded.delta {
+            KeyDelta::State(DecodedState::Patch(patch)) => {
+                self.keyspace.load_patch(shard, key, patch, now_ms).whole
+            }
             KeyDelta::State(theirs) => {
                 let merged =
                     self.keyspace.merge_in_place(shard, key, theirs, now_ms).unwrap_or_else(|| {
@@ -99,10 +101,6 @@ impl Loader<'_> {
                         )
                     });
                 merged.whole
-            }
-            KeyDelta::Patch(patch) => {
-                self.load_patch(shard, key, patch, now_ms);
-                true
             }
             KeyDelta::Removed => {
                 self.keyspace.drop_key_locked(shard, key);
@@ -135,27 +133,6 @@ impl Loader<'_> {
         }
     }
 
-    /// Applies a patch to a string that this node wrote. Nothing happens if the string has the
-    /// change already or was deleted since, as in a later snapshot, or if a repair has dropped
-    /// earlier records.
-    fn load_patch(self, shard: &mut Shard, key: KeyRef<'_>, patch: &StringPatch<'_>, now_ms: u64) {
-        let Some(position) = shard.position(key.hash, key.name) else { return };
-        let Some(entry) = shard.at_mut(position) else { return };
-        if let Some(patched) = entry.key().and_then(|key| patch.patched(key)) {
-            self.keyspace.merge_locked(shard, key, &patched, Readers::Possible, now_ms);
-            return;
-        }
-        let before = EntrySummary::of(entry);
-        if entry.apply_patch(patch, self.keyspace.me()) {
-            self.keyspace.conclude(
-                shard,
-                (key, position),
-                Change::unseen(Cause::Replay, before),
-                now_ms,
-            );
-        }
-    }
-
     /// Drops a member of a key's only collection. The collection stays even if it becomes empty,
     /// because later deltas build on its causal context.
     fn drop_member(self, shard: &mut Shard, key: KeyRef<'_>, member: &[u8], now_ms: u64) {
@@ -176,22 +153,5 @@ impl Loader<'_> {
             Change::unseen(Cause::Replay, before),
             now_ms,
         );
-    }
-}
-
-impl Entry {
-    /// Applies a patch to a string in a compact form. Returns false if the patch does not apply.
-    fn apply_patch(&mut self, patch: &StringPatch<'_>, me: Replica) -> bool {
-        let written = match &*self.state {
-            State::String(text) => text.stamp(),
-            State::Growing(growing_string) => growing_string.stamp(),
-            _ => return false,
-        };
-        let apply = |text: &mut Vec<u8>| match patch.write_into(text) {
-            true => (true, StringChange::All),
-            false => (false, StringChange::Nothing),
-        };
-        patch.applies_to(Tag::new(written, self.writer(me)))
-            && self.edit_string(patch.stamp, false, apply) == Some(true)
     }
 }

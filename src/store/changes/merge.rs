@@ -93,6 +93,9 @@ impl Keyspace {
         }
         let is_served = readers == Readers::Possible && self.quorum_keys.is_exclusive(key.name);
         let readers = if is_served { Readers::OfQuorum } else { readers };
+        if let DecodedState::Patch(patch) = theirs {
+            return self.merge_patch(key, patch, readers, now_ms);
+        }
         let in_place = || {
             let mut shard = self.shard(self.lock_of(key)).write();
             let merged = self.merge_in_place(&mut shard, key, theirs, now_ms);
@@ -140,7 +143,8 @@ impl Keyspace {
             return self.merge_in_place(shard, key, &theirs, now_ms);
         }
         let before = position.map_or(EntrySummary::NOTHING, |_| EntrySummary::of(entry));
-        if before.next_sweep_ms <= now_ms || entry.flags.has(EXPIRED) {
+        let meets_patches = matches!(theirs, DecodedState::Plain(_)) && entry.is_sent_in_patches();
+        if before.next_sweep_ms <= now_ms || entry.flags.has(EXPIRED) || meets_patches {
             return None;
         }
         let (tombstones, has_peers) = (self.tombstones(), self.has_peers());
@@ -172,7 +176,10 @@ impl Keyspace {
             DecodedState::Members(.., MembersDelta::List(_)) => self.history.chunks_lists(),
             DecodedState::Members(.., delta) => has_tokens(key, delta),
             DecodedState::FieldCount(..) => may_have_tokens(key.db, key.name),
-            DecodedState::Key(_) | DecodedState::Plain(_) | DecodedState::Count(_) => false,
+            DecodedState::Key(_)
+            | DecodedState::Plain(_)
+            | DecodedState::Count(_)
+            | DecodedState::Patch(_) => false,
         };
         let stable = &shard.stable_deadlines;
         let is_stable = !stable.is_empty()

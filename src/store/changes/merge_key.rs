@@ -109,6 +109,7 @@ impl Keyspace {
         {
             return (MergeOutcome { whole, ..MergeOutcome::USUAL }, 0);
         }
+        let meets_patches = entry.is_sent_in_patches() && self.history.has_upgraded_peers();
         let mut key = entry.take_key(me);
         entry.recall_for_merge(&mut key, theirs);
         let is_new = key.generations().is_empty();
@@ -129,7 +130,8 @@ impl Keyspace {
             is_contradicted || ended.iter().any(|id| !key.has_any_present(&[*id], now_ms));
         let needs_forwarding = self.has_peers()
             && (key.remove_repeated_entries(theirs, tombstones) || key.needs_forwarding())
-            || has_overruled;
+            || has_overruled
+            || meets_patches;
         if readers == Readers::None {
             key.clear_arrival_order();
         }

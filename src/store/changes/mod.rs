@@ -20,6 +20,7 @@ mod merge_hooks;
 mod merge_key;
 mod old_names;
 mod parts;
+mod patches;
 mod restore;
 mod restored_tokens;
 mod saving;

@@ -1,11 +1,11 @@
 //! Changes of a string in place.
 
 use super::entry::{Entry, StringEncoding};
-use super::flags::SHARES_STRING_STAMP;
+use super::flags::{DIRTY, GROUPED, PARTLY_DIRTY, SHARES_STRING_STAMP};
 use super::growing_string::StringChange;
 use super::state::State;
 use headcount_base::{Replica, Stamp};
-use headcount_crdt::StringPatch;
+use headcount_crdt::{Collections, Counter, Delta, Key};
 
 impl Entry {
     /// Edits the string in place, as the write with this stamp. Returns `None`, and does nothing,
@@ -51,15 +51,42 @@ impl Entry {
         }
     }
 
-    /// Takes the key's name and the patches since the last drain; `None` if the whole key has to be
-    /// logged.
-    pub(crate) fn take_patches(&mut self, me: Replica) -> Option<(&[u8], Vec<StringPatch<'_>>)> {
-        let deadline_stamp = self.deadline_stamp();
-        match self.state.in_place()? {
-            State::Growing(growing) => {
-                Some((&self.name, growing.take_patches(me, deadline_stamp)?))
-            }
-            _ => None,
+    /// Whether this node has written the entry's string, and sends its peers only patches of it.
+    pub(crate) fn is_sent_in_patches(&self) -> bool {
+        matches!(&*self.state, State::Growing(it) if it.has_sole_writer()) && !self.is_of_another()
+    }
+
+    /// Passes the key's name and a patch with the changes since the last drain to `sink`. A changed
+    /// deadline follows as a second delta. Returns false if the whole key has to be drained.
+    pub(crate) fn drain_patch(
+        &mut self,
+        me: Replica,
+        mut sink: impl FnMut(&[u8], &Delta<'_>),
+    ) -> bool {
+        if !matches!(*self.state, State::Growing(_)) || self.is_of_another() {
+            return false;
+        }
+        let (id, deadline, deadline_stamp) = (self.id(), self.deadline(me), self.deadline_stamp());
+        let Some(State::Growing(growing)) = self.state.in_place() else { return false };
+        let Some((patch, earlier_deadline)) = growing.take_patch(me) else { return false };
+        if !patch.parts.is_empty() {
+            sink(&self.name, &Delta::Patch(&patch));
+        }
+        if earlier_deadline != deadline_stamp {
+            let string = Counter::omitted(patch.stamp);
+            sink(
+                &self.name,
+                &Delta::Key(&Key::single(id, deadline, string, Collections::default())),
+            );
+        }
+        self.flags.lower(DIRTY | GROUPED | PARTLY_DIRTY);
+        true
+    }
+
+    /// Makes the next drain take the whole string.
+    pub(crate) fn forget_parts(&mut self) {
+        if let Some(State::Growing(growing)) = self.state.in_place() {
+            growing.log_whole();
         }
     }
 }

@@ -10,11 +10,16 @@ use std::ops::Range;
 
 /// Up to this length the memory of a string doubles when it grows. Above it, a quarter is added.
 const DOUBLED_MAX_BYTES: usize = 1 << 20;
+/// How long a replica must have been the only writer of a string before peers get patches of it.
+/// While several nodes write one string, patches would not apply, and peers would have to pull it.
+const SOLE_WRITER_MS: u64 = 100;
 
 /// A string with spare capacity, and the ranges of it that have changed since the last drain.
 #[derive(Debug)]
 pub(crate) struct GrowingString {
     stamp: Stamp,
+    /// The stamp with which the string got this form. A merge of another string ends the form.
+    first_stamp: Stamp,
     string: Vec<u8>,
     /// `None` if nothing has changed since the last drain, or if the whole string has to be logged.
     changed: Option<Box<ChangedParts>>,
@@ -29,7 +34,7 @@ pub(crate) enum StringChange {
 
 impl GrowingString {
     pub(crate) fn new(stamp: Stamp, string: Vec<u8>) -> GrowingString {
-        GrowingString { stamp, string, changed: None }
+        GrowingString { stamp, first_stamp: stamp, string, changed: None }
     }
 
     pub(crate) fn stamp(&self) -> Stamp {
@@ -38,6 +43,11 @@ impl GrowingString {
 
     pub(crate) fn bytes(&self) -> &[u8] {
         &self.string
+    }
+
+    /// Whether one writer has edited the string for so long that peers get patches of it.
+    pub(crate) fn has_sole_writer(&self) -> bool {
+        self.stamp.ms() >= self.first_stamp.ms() + SOLE_WRITER_MS
     }
 
     /// Starts to record changed ranges, before the first edit after a drain. `deadline_stamp` is
@@ -61,7 +71,7 @@ impl GrowingString {
         match change {
             StringChange::Nothing => return result,
             StringChange::Part(part) => {
-                self.changed.iter_mut().for_each(|changed| changed.note(part.clone(), stamp));
+                self.changed.iter_mut().for_each(|changed| changed.note(part.clone()));
             }
             StringChange::All => self.changed = None,
         }
@@ -69,14 +79,13 @@ impl GrowingString {
         result
     }
 
-    /// Takes the patches since the last drain; `None` if the whole string has to be logged.
-    /// `deadline_stamp` is the stamp of the key's deadline.
-    pub(crate) fn take_patches(
-        &mut self,
-        me: Replica,
-        deadline_stamp: Stamp,
-    ) -> Option<Vec<StringPatch<'_>>> {
-        self.changed.take()?.into_patches(&self.string, me, deadline_stamp)
+    /// Takes the changes since the last drain, which this node has made as `me`, and the stamp that
+    /// the key's deadline had then. Returns `None` if the whole string has to be drained.
+    pub(crate) fn take_patch(&mut self, me: Replica) -> Option<(StringPatch<'_>, Stamp)> {
+        let changed = self.changed.take()?;
+        let (from, deadline_stamp) = (changed.from, changed.deadline_stamp);
+        let parts = changed.into_parts(&self.string)?;
+        Some((StringPatch { replica: me, from, stamp: self.stamp, parts }, deadline_stamp))
     }
 }
 

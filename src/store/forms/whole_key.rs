@@ -238,9 +238,7 @@ impl Entry {
         self.flags.lower(DIRTY | GROUPED | PARTLY_DIRTY);
         self.state.edit_superseded(std::mem::take);
         self.clear_gc_cycles();
-        if let Some(State::Growing(growing)) = self.state.in_place() {
-            growing.log_whole();
-        }
+        self.forget_parts();
         match (self.state.members_mut(), tombstones) {
             (_, Tombstones::Drop) => {}
             (Some(members), _) => members.mark_all_unsent(tombstones),

@@ -59,7 +59,7 @@ fn a_change_of_a_long_string_is_logged_alone_and_loaded_onto_any_later_snapshot(
     let without = keyspace(1);
     load_all(&without, key, &patch);
     assert_eq!(without.states().get(0, b"a"), None, "the key was deleted before the snapshot");
-    assert!(Decoder::new(&patch).expect("a batch").key().is_err(), "peers do not get patches");
+    assert!(Decoder::new(&patch).expect("a batch").key().is_err(), "a patch is no state");
 }
 
 fn load_all(keyspace: &Keyspace, key: KeyRef<'_>, batch: &[u8]) {

@@ -33,6 +33,9 @@ fn decode_told(batch: &[u8]) -> Result<Vec<Key>, Malformed> {
     let mut keys = Vec::new();
     while !decoder.is_empty() {
         keys.push(match decoder.delta()? {
+            KeyDelta::State(DecodedState::Patch(_)) => {
+                return Err(Malformed("a patch is no state"));
+            }
             KeyDelta::State(state) => {
                 let key = state.to_key().into_owned();
                 assert_eq!(state.max_stamp(), key.max_stamp());
@@ -42,13 +45,14 @@ fn decode_told(batch: &[u8]) -> Result<Vec<Key>, Malformed> {
                     DecodedState::Count(count) => one.delta(&Delta::Count(count)),
                     DecodedState::Members(..)
                     | DecodedState::FieldCount(..)
+                    | DecodedState::Patch(_)
                     | DecodedState::Key(_) => one.key(&key),
                 }
                 other.key(&key);
                 assert_eq!(one.finish(), other.finish(), "written alike");
                 key
             }
-            KeyDelta::Patch(_) | KeyDelta::Removed | KeyDelta::RemovedMember(_) => {
+            KeyDelta::Removed | KeyDelta::RemovedMember(_) => {
                 return Err(Malformed("a change that only logs contain"));
             }
         });

@@ -1,0 +1,235 @@
+//! APPEND and SETRANGE on a long string, of which peers get only the parts that have changed.
+
+use crate::engines::mesh::Mesh;
+use crate::engines::{Node, WINDOW_BYTES, at};
+use headcount_base::{Replica, Stamp};
+use headcount_crdt::Delta;
+use headcount_crdt::wire::{Decoder, Encoder};
+use headcount_store::{
+    ChangeHistory, Deadline, DrainExtent, DrainTarget, KeyRef, Keyspace, LoadedState, Mode, Readers,
+};
+use proptest::prelude::*;
+use std::collections::{BTreeSet, VecDeque};
+
+const NAME: &[u8] = b"log";
+
+/// Text that does not compress.
+fn noise(len: u64) -> Vec<u8> {
+    (0..len).map(|at| b'0' + (xxhash_rust::xxh3::xxh3_64(&at.to_le_bytes()) % 64) as u8).collect()
+}
+
+fn overwrite(keyspace: &Keyspace, offset: Option<usize>, bytes: &[u8], now_ms: u64) {
+    let key = KeyRef::new(0, NAME);
+    let mut keys = keyspace.open(key, Mode::Exclusive, now_ms);
+    let end = keys.string_len(key).expect("a string").unwrap_or(0);
+    keys.overwrite(key, offset.unwrap_or(end), bytes).expect("a string");
+}
+
+/// Three nodes, of which the first has been writing a string of 100 kB.
+fn mesh_with_long_string() -> Mesh {
+    let mut mesh = Mesh::default();
+    (1..=3).for_each(|node| mesh.join(Node::new(node, node, WINDOW_BYTES), 0));
+    mesh.run(0..2_000);
+    overwrite(&mesh.nodes[0].keyspace, None, &noise(100_000), at(2_000).wall_ms.get());
+    mesh.run(2_000..3_000);
+    mesh
+}
+
+#[test]
+fn an_append_and_its_new_deadline_are_sent_without_the_string() {
+    let (mut mesh, mut bytes) = (mesh_with_long_string(), 0);
+    for ms in 3_000..3_500 {
+        if ms % 50 == 0 && ms < 3_400 {
+            overwrite(&mesh.nodes[0].keyspace, None, b"more", at(ms).wall_ms.get());
+            overwrite(&mesh.nodes[0].keyspace, Some(7), b"over", at(ms).wall_ms.get());
+            mesh.nodes[0].expire(NAME, ms, 10_000);
+        }
+        bytes += mesh.step(ms);
+    }
+    assert!(bytes < 20_000, "{bytes} bytes");
+    let mut expected = [noise(100_000), b"more".repeat(8)].concat();
+    expected[7..11].copy_from_slice(b"over");
+    for node in &mesh.nodes {
+        assert!(node.value(NAME, 13_300).as_bytes() == expected);
+        assert_eq!(node.value(NAME, 13_400), "");
+    }
+}
+
+#[test]
+fn a_peer_that_has_deleted_the_string_pulls_the_appended_one() {
+    let mut mesh = mesh_with_long_string();
+    mesh.nodes[1].delete(NAME, 3_000);
+    overwrite(&mesh.nodes[0].keyspace, None, b"more", at(3_000).wall_ms.get());
+    mesh.run(3_000..3_500);
+    for node in &mesh.nodes {
+        assert!(node.value(NAME, 3_500).as_bytes() == [&noise(100_000)[..], b"more"].concat());
+    }
+}
+
+const NODES: usize = 3;
+
+#[derive(Clone, Debug)]
+enum Step {
+    /// APPEND if there is no offset.
+    Overwrite(usize, Option<usize>),
+    Set(usize),
+    Delete(usize),
+    Renew(usize),
+    Drain(usize),
+    Deliver(usize, usize),
+}
+
+/// Stores that exchange encoded deltas. Each logs what it drains and what it merges.
+struct Stores {
+    keyspaces: [Keyspace; NODES],
+    logs: [Vec<Vec<u8>>; NODES],
+    in_flight: [[VecDeque<Vec<u8>>; NODES]; NODES],
+    /// Every string that a write has left on its node.
+    written: BTreeSet<Option<Vec<u8>>>,
+    now_ms: u64,
+}
+
+fn keyspace(node: usize) -> Keyspace {
+    Keyspace::new(1, Replica { node: node as u32 + 1, epoch: 1 }, ChangeHistory::Replicated, 1_000)
+}
+
+fn encoded(delta: &Delta<'_>) -> Vec<u8> {
+    let mut out = Encoder::new(Stamp::NEVER);
+    out.delta(delta);
+    out.finish()
+}
+
+fn shown(keyspace: &Keyspace, now_ms: u64) -> Option<Vec<u8>> {
+    let key = KeyRef::new(0, NAME);
+    keyspace.open(key, Mode::Exclusive, now_ms).string(key).expect("a string").map(|it| it.to_vec())
+}
+
+impl Stores {
+    fn new() -> Stores {
+        let keyspaces: [Keyspace; NODES] = std::array::from_fn(keyspace);
+        keyspaces.iter().for_each(|keyspace| keyspace.set_upgraded_peers(true));
+        let (logs, in_flight) = Default::default();
+        Stores { keyspaces, logs, in_flight, written: [None].into(), now_ms: 1_000 }
+    }
+
+    fn run(&mut self, step: &Step) {
+        self.now_ms += 60;
+        let (key, now_ms) = (KeyRef::new(0, NAME), self.now_ms);
+        let open = |node: usize| self.keyspaces[node].open(key, Mode::Exclusive, now_ms);
+        let writer = match *step {
+            Step::Drain(node) => return self.drain(node),
+            Step::Deliver(from, to) => return self.deliver(from, to),
+            Step::Delete(node) => {
+                open(node).delete(key);
+                return;
+            }
+            Step::Renew(node) => {
+                open(node).set_deadline(key, Some(now_ms + 1_000_000));
+                return;
+            }
+            Step::Set(node) => {
+                open(node).set_string(key, &noise(5_000 + now_ms / 60), Deadline::Clear);
+                node
+            }
+            Step::Overwrite(node, offset) => {
+                overwrite(&self.keyspaces[node], offset, &now_ms.to_le_bytes(), now_ms);
+                node
+            }
+        };
+        self.written.insert(shown(&self.keyspaces[writer], now_ms));
+    }
+
+    fn drain(&mut self, node: usize) {
+        let target = DrainTarget::Peers { now_ms: self.now_ms };
+        self.keyspaces[node].drain(target, DrainExtent::Whole, &mut |drained| {
+            let bytes = encoded(drained.delta);
+            let others = (0..NODES).filter(|to| *to != node);
+            others.for_each(|to| self.in_flight[node][to].push_back(bytes.clone()));
+            self.logs[node].push(bytes);
+        });
+    }
+
+    fn deliver(&mut self, from: usize, to: usize) {
+        let Some(bytes) = self.in_flight[from][to].pop_front() else { return };
+        if !self.merge(to, bytes) {
+            let whole = self.keyspaces[from].states().get(0, NAME).expect("a key");
+            assert!(self.merge(to, encoded(&Delta::Key(&whole))));
+        }
+        assert!(self.written.contains(&shown(&self.keyspaces[to], self.now_ms)), "nobody wrote it");
+    }
+
+    /// Returns false if the node has to pull the key.
+    fn merge(&mut self, node: usize, bytes: Vec<u8>) -> bool {
+        let state = Decoder::new(&bytes).and_then(|mut from| from.state()).expect("a state");
+        let keyspace = &self.keyspaces[node];
+        keyspace.observe(state.max_stamp());
+        let merged =
+            keyspace.merge_state(KeyRef::new(0, NAME), &state, Readers::Possible, self.now_ms);
+        drop(state);
+        self.logs[node].push(bytes);
+        merged.whole && !merged.lacks_string
+    }
+
+    fn settle(&mut self) {
+        for _ in 0..NODES {
+            for from in 0..NODES {
+                self.drain(from);
+                for to in 0..NODES {
+                    (0..self.in_flight[from][to].len()).for_each(|_| self.deliver(from, to));
+                }
+            }
+        }
+    }
+
+    fn replayed(&self, node: usize) -> Option<Vec<u8>> {
+        let restarted = keyspace(node);
+        for bytes in &self.logs[node] {
+            let delta = Decoder::new(bytes).and_then(|mut from| from.delta()).expect("a delta");
+            restarted
+                .loader()
+                .load(&[LoadedState { key: KeyRef::new(0, NAME), delta }], self.now_ms);
+        }
+        shown(&restarted, self.now_ms)
+    }
+}
+
+/// The first node writes most, so that it often sends patches.
+fn steps() -> impl Strategy<Value = Vec<Step>> {
+    let node = || prop_oneof![6 => Just(0), 1 => 1..NODES];
+    let offset = prop::option::of(0..6_000_usize);
+    let step = prop_oneof![
+        12 => (node(), offset).prop_map(|(node, offset)| Step::Overwrite(node, offset)),
+        1 => (0..NODES).prop_map(Step::Set),
+        1 => (0..NODES).prop_map(Step::Delete),
+        2 => (0..NODES).prop_map(Step::Renew),
+        6 => node().prop_map(Step::Drain),
+        3 => (0..NODES).prop_map(Step::Drain),
+        20 => (0..NODES, 0..NODES).prop_map(|(from, to)| Step::Deliver(from, to)),
+    ];
+    prop::collection::vec(step, 1..150)
+}
+
+fn agree_and_survive_a_restart(steps: &[Step]) {
+    let mut stores = Stores::new();
+    [Step::Set(0), Step::Drain(0)].iter().chain(steps).for_each(|step| stores.run(step));
+    stores.settle();
+    let expected = shown(&stores.keyspaces[0], stores.now_ms);
+    for node in 0..NODES {
+        assert!(shown(&stores.keyspaces[node], stores.now_ms) == expected, "node {node}");
+        assert!(stores.replayed(node) == expected, "the log of node {node}");
+    }
+}
+
+/// The writer logs the SET that loses before it logs its own patch.
+#[test]
+fn an_append_that_has_won_over_a_set_wins_again_in_a_replay() {
+    use Step::{Deliver, Drain, Overwrite, Set};
+    agree_and_survive_a_restart(&[Set(1), Drain(1), Overwrite(0, None), Deliver(1, 0)]);
+}
+
+proptest! {
+    #[test]
+    fn nodes_show_only_strings_that_were_written_and_agree_after_a_restart(steps in steps()) {
+        agree_and_survive_a_restart(&steps);
+    }
+}
