@@ -30,8 +30,7 @@ const FROZEN_MS: u64 = 1;
 const DATABASES: u16 = 16_384;
 
 /// Runs commands on the calling thread. Nothing but LINEARIZABLE.DUMP waits for other clients, the
-/// disk or other nodes, and no request is forwarded; a caller that needs this connects by
-/// `InternalConnector`.
+/// disk or other nodes, and no request is forwarded; a caller that needs this opens a connection.
 pub struct LocalClient {
     node: Arc<Node>,
     /// Whether the clock runs. It is frozen in a scratch node.

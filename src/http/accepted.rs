@@ -4,15 +4,18 @@
 use super::error::Failure;
 use super::inputs::{Given, Inputs};
 use super::parameters::Query;
-use axum::body::{Body, Bytes};
-use axum::extract::{FromRequest, FromRequestParts, Request};
+use axum::body::{Body, Bytes, HttpBody};
+use axum::extract::{DefaultBodyLimit, FromRequest, FromRequestParts, Request};
 use axum::http::{HeaderMap, Method, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::Response;
 use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::Value;
+use smallvec::SmallVec;
 use std::fmt;
 
+/// Maximum size of a request's body. The longest valid body has only a few numbers.
+const BODY_BYTES_MAX: usize = 4 << 10;
 const TOKEN: &str = "idempotency-key";
 const NO_TOKEN: &str = "this request takes no `Idempotency-Key`";
 /// Proxies forward the headers of the clients that they limit.
@@ -49,8 +52,8 @@ const fn writes(names: &'static [&'static str]) -> Accepted {
 
 /// Returns the inputs of a route. One that is not listed here has none.
 fn accepted(method: &str, path: &str) -> Accepted {
-    let segments: Vec<&str> = path.split('/').skip(1).collect();
-    match (method, segments.as_slice()) {
+    let segments: SmallVec<&str, 4> = path.split('/').skip(1).collect();
+    match (method, &segments[..]) {
         ("POST", ["increment" | "decrement"] | ["counters", _, "increment" | "decrement"]) => {
             writes(&["by", "ttl"])
         }
@@ -81,12 +84,11 @@ pub(crate) async fn check(request: Request, next: Next) -> Result<Response, Fail
     let method = if parts.method == Method::HEAD { "GET" } else { parts.method.as_str() };
     let accepted = accepted(method, parts.uri.path());
     let token = accepted.token(&parts.headers)?;
-    let Query(query) = Query::<Vec<(String, String)>>::from_request_parts(&mut parts, &()).await?;
-    // The extensions have the maximum size of the body.
-    let mut with_body = Request::new(body);
-    with_body.extensions_mut().clone_from(&parts.extensions);
-    let body = Bytes::from_request(with_body, &()).await;
-    let body = body.map_err(|error| Failure::new(error.status(), error.body_text()))?;
+    let query: Vec<(String, String)> = match parts.uri.query() {
+        Some(_) => Query::from_request_parts(&mut parts, &()).await?.0,
+        None => Vec::new(),
+    };
+    let body = if body.is_end_stream() { Bytes::new() } else { Box::pin(read(body)).await? };
     let in_query = query.into_iter().map(|(name, text)| (name, Given::Query(text)));
     let in_body = fields(&parts.headers, &body)?.into_iter();
     let in_body = in_body.map(|(name, value)| (name, Given::Body(value)));
@@ -99,8 +101,17 @@ pub(crate) async fn check(request: Request, next: Next) -> Result<Response, Fail
     if let Some(timeout_ms) = inputs.integer(SYNCED, 1..=SYNCED_MAX_MS)? {
         parts.extensions.insert(SyncedMs(timeout_ms));
     }
-    parts.extensions.insert(inputs);
+    if !inputs.parameters.is_empty() || inputs.token.is_some() {
+        parts.extensions.insert(inputs);
+    }
     Ok(next.run(Request::from_parts(parts, Body::empty())).await)
+}
+
+async fn read(body: Body) -> Result<Bytes, Failure> {
+    let mut request = Request::new(body);
+    DefaultBodyLimit::max(BODY_BYTES_MAX).apply(&mut request);
+    let body = Bytes::from_request(request, &()).await;
+    body.map_err(|error| Failure::new(error.status(), error.body_text()))
 }
 
 impl Accepted {

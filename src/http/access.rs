@@ -12,12 +12,11 @@
 use super::error::Failure;
 use super::metrics;
 use super::routes::{App, HttpClient};
-use axum::extract::{FromRequestParts, Request, State};
+use axum::extract::{FromRequestParts, Request};
 use axum::http::request::Parts;
 use axum::http::uri::Authority;
-use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
-use axum::middleware::Next;
-use axum::response::{IntoResponse, Response};
+use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
+use axum::response::Response;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use headcount_config::Config;
@@ -74,46 +73,35 @@ impl Login {
     }
 }
 
-/// Middleware that rejects disallowed clients, hosts and origins, and adds CORS headers.
-pub(crate) async fn check(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
+/// Rejects disallowed clients, hosts and origins. Returns the request's origin, for [`permit`].
+pub(crate) fn check(
+    app: &App,
+    client: &HttpClient,
+    request: &Request,
+) -> Result<Option<HeaderValue>, Failure> {
     let config = app.node.config();
-    let origin = request.headers().get(header::ORIGIN).cloned();
-    let (host, is_tls) = (
-        host(&request),
-        request.extensions().get::<HttpClient>().is_some_and(|peer| peer.uses_tls),
-    );
+    let (origin, host) = (request.headers().get(header::ORIGIN), host(request));
     let is_allowed = |origin: &HeaderValue| {
         let origin = origin.to_str().unwrap_or_default().to_ascii_lowercase();
-        let scheme = if is_tls { "https" } else { "http" };
+        let scheme = if client.uses_tls { "https" } else { "http" };
         config.http.allow_origin.iter().any(|allowed| allowed == "*" || *allowed == origin)
             // The dashboard, also behind a proxy that adds TLS.
             || host.as_ref().is_some_and(|host| {
                 origin == format!("{scheme}://{host}") || origin == format!("https://{host}")
             })
     };
-    let refusal = if is_protected(&app, &request) {
-        Some(Failure::new(StatusCode::FORBIDDEN, PROTECTED))
-    } else if let Some(foreign) = host
-        .as_ref()
-        .filter(|host| needs_no_password(&app, &request) && !is_own_name(host, &config))
-    {
-        Some(Failure::new(StatusCode::FORBIDDEN, format!("{FOREIGN_HOST}{foreign}")))
-    } else {
-        let is_foreign = match &origin {
-            Some(origin) => !is_allowed(origin),
-            None => is_embedded(request.headers()),
-        };
-        is_foreign.then(|| Failure::new(StatusCode::FORBIDDEN, FOREIGN_ORIGIN))
-    };
-    let mut response = match refusal {
-        Some(failure) => return failure.into_response(),
-        None if request.method() == Method::OPTIONS => StatusCode::NO_CONTENT.into_response(),
-        None => next.run(request).await,
-    };
-    if let Some(origin) = origin {
-        permit(response.headers_mut(), origin);
+    if app.node.is_protected_from(client.address) {
+        return Err(Failure::new(StatusCode::FORBIDDEN, PROTECTED));
     }
-    response
+    let is_foreign =
+        |host: &&String| needs_no_password(app, request) && !is_own_name(host, &config);
+    if let Some(foreign) = host.as_ref().filter(is_foreign) {
+        return Err(Failure::new(StatusCode::FORBIDDEN, format!("{FOREIGN_HOST}{foreign}")));
+    }
+    if origin.map_or_else(|| is_embedded(request.headers()), |origin| !is_allowed(origin)) {
+        return Err(Failure::new(StatusCode::FORBIDDEN, FOREIGN_ORIGIN));
+    }
+    Ok(origin.cloned())
 }
 
 /// Whether a page of another site embeds the response, as an image or a script. Such requests have
@@ -123,7 +111,10 @@ fn is_embedded(headers: &HeaderMap) -> bool {
     is("sec-fetch-site", "cross-site") && !is("sec-fetch-mode", "navigate")
 }
 
-fn permit(headers: &mut HeaderMap, origin: HeaderValue) {
+/// Adds the CORS headers that let a page of this origin read the response.
+pub(crate) fn permit(mut response: Response, origin: Option<HeaderValue>) -> Response {
+    let Some(origin) = origin else { return response };
+    let headers = response.headers_mut();
     headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin);
     headers.insert(header::ACCESS_CONTROL_ALLOW_CREDENTIALS, HeaderValue::from_static("true"));
     headers.insert(header::ACCESS_CONTROL_ALLOW_HEADERS, ALLOWED_HEADERS);
@@ -131,11 +122,7 @@ fn permit(headers: &mut HeaderMap, origin: HeaderValue) {
     headers.insert(header::ACCESS_CONTROL_EXPOSE_HEADERS, EXPOSED_HEADERS);
     headers.insert(header::ACCESS_CONTROL_MAX_AGE, HeaderValue::from_static("600"));
     headers.insert(header::VARY, HeaderValue::from_static("Origin"));
-}
-
-fn is_protected(app: &App, request: &Request) -> bool {
-    let peer = request.extensions().get::<HttpClient>();
-    peer.is_none_or(|peer| app.node.is_protected_from(peer.address))
+    response
 }
 
 /// Whether the request is served whatever password it has, or without any.

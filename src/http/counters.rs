@@ -12,6 +12,7 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
 use headcount_client::Reply;
+use serde::Serialize;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
@@ -125,9 +126,13 @@ async fn count(
 
 /// Creates the response with the value of a counter.
 fn counted(key: &str, value: &Count, ttl_ms: Option<i64>) -> Response {
-    let mut counter = json!({ "key": key, "value": value.to_json(), "text": value.text() });
-    if let Some(ttl_ms) = ttl_ms {
-        counter["ttl_ms"] = ttl_ms.into();
+    #[derive(Serialize)]
+    struct Counted<'a> {
+        key: &'a str,
+        text: &'a str,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        ttl_ms: Option<i64>,
+        value: Value,
     }
-    ok(&counter)
+    ok(&Counted { key, text: value.text(), ttl_ms, value: value.to_json() })
 }

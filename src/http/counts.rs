@@ -158,8 +158,8 @@ async fn ask(
     let mut connection = match connection {
         Some(connection) => Ok(connection),
         None => {
-            InternalConnection::open(&query.app.connector, query.addr.clone(), &query.credentials)
-                .await
+            let CountsQuery { app, addr, credentials, .. } = &*query;
+            InternalConnection::open(&app.node, addr.clone(), credentials, false).await
         }
     };
     let mut counts = Vec::with_capacity(positions.len());

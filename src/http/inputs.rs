@@ -89,7 +89,8 @@ impl Inputs {
         name: &str,
         range: RangeInclusive<T>,
     ) -> Result<Option<T>, Failure> {
-        let expected = format!("an integer from {} to {}", range.start(), range.end());
+        let (start, end) = (range.start(), range.end());
+        let expected = format_args!("an integer from {start} to {end}");
         self.get(name, expected, |number| range.contains(number))
     }
 

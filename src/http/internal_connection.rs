@@ -1,24 +1,46 @@
-//! An internal client connection, through which an HTTP request runs its commands with its user's
-//! permissions.
+//! The connection through which an HTTP request runs its commands with its user's permissions.
+//!
+//! Each request opens one and logs in, so no request inherits a user or a session. That is cheap,
+//! because the connection is a buffer in memory whose other end this thread serves too.
 
 use super::access::Credentials;
 use super::error::Failure;
 use axum::http::StatusCode;
 use headcount_client::{Reply, read_reply};
-use headcount_node::InternalConnector;
-use headcount_resp::{ErrorCode, Protocol, ReplyScanner, ReplyWriter};
+use headcount_command::shared_users;
+use headcount_node::{Account, Node};
+use headcount_resp::{Protocol, ReplyScanner, ReplyWriter};
+use std::cell::RefCell;
 use std::io;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::UnixStream;
+use std::sync::Arc;
+use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 
-/// Number of bytes for which there is room in each read.
-const READ_BYTES: usize = 4 << 10;
+/// A size that most requests and replies do not exceed.
+const USUAL_BYTES: usize = 256;
 const UNANSWERED: &[u8] =
     b"UNKNOWN the server has not replied; the command may or may not have been executed";
 
+/// The client that an HTTP request is to the server.
+pub struct RequestClient {
+    /// The address that CLIENT LIST shows.
+    pub addr: String,
+    /// The user who has logged in, if any has.
+    pub account: Option<Arc<Account>>,
+    /// Whether the client only watches the server, so that its commands stay out of the slow log.
+    pub is_monitoring: bool,
+}
+
+/// Opens a connection that speaks RESP3; returns `None` if `maxclients` is reached.
+pub type Connect = Box<dyn Fn(RequestClient) -> Option<DuplexStream>>;
+
+thread_local! {
+    /// The server, on the HTTP thread. Routes cannot own it, because their state has to be `Send`.
+    pub(crate) static CONNECT: RefCell<Option<Connect>> = const { RefCell::new(None) };
+}
+
 /// A connection that has logged in.
 pub(crate) struct InternalConnection {
-    stream: UnixStream,
+    stream: DuplexStream,
     /// Input that was received and not parsed yet.
     input: Vec<u8>,
     is_broken: bool,
@@ -27,31 +49,34 @@ pub(crate) struct InternalConnection {
 }
 
 impl InternalConnection {
-    /// Connects and logs in. Without credentials, the commands run as the default user. `addr` is
-    /// the address that CLIENT LIST shows.
+    /// Connects and logs in. Without credentials, the commands run as the default user. See
+    /// [`RequestClient`] for the other parameters.
     pub(crate) async fn open(
-        connector: &InternalConnector,
+        node: &Node,
         addr: String,
         credentials: &Credentials,
+        is_monitoring: bool,
     ) -> Result<InternalConnection, Failure> {
-        let stream = UnixStream::from_std(connector.connect(addr).await?)?;
+        shared_users::follow(node);
+        let admit = |(user, password): &(Vec<u8>, Vec<u8>)| node.access.admit(user, password);
+        let account = credentials.as_ref().and_then(admit);
+        let is_admitted = account.is_some();
+        let client = RequestClient { addr, account, is_monitoring };
+        let stream = CONNECT.with_borrow(|connect| connect.as_ref()?(client));
+        let stream = stream.ok_or_else(|| io::Error::from(io::ErrorKind::ConnectionRefused))?;
         let mut connection =
             InternalConnection { stream, input: Vec::new(), is_broken: false, synced_ms: None };
-        let mut hello: Vec<&[u8]> = vec![b"HELLO", b"3"];
-        if let Some((user, password)) = credentials {
-            hello.extend([b"AUTH", &user[..], &password[..]]);
-        }
-        match connection.call(&hello).await {
-            // Redis's text explains the arguments of HELLO.
-            Err(failure) if ErrorCode::NoAuth.matches(&failure.reason) => {
-                Err(Failure::of_reply(b"NOAUTH Authentication required."))
+        match credentials {
+            // The command words the refusal, and records it in ACL LOG.
+            Some((user, password)) if !is_admitted => {
+                connection.call(&[b"HELLO", b"3", b"AUTH", user, password]).await?;
             }
-            Err(_) if connection.is_broken => {
-                Err(io::Error::from(io::ErrorKind::ConnectionRefused).into())
+            None if !node.access.is_open() => {
+                return Err(Failure::of_reply(b"NOAUTH Authentication required."));
             }
-            Err(failure) => Err(failure),
-            Ok(_) => Ok(connection),
+            _ => {}
         }
+        Ok(connection)
     }
 
     /// Whether sending or receiving has failed, so that no further command can run.
@@ -61,8 +86,10 @@ impl InternalConnection {
 
     /// Runs a command. An error reply becomes a [`Failure`].
     pub(crate) async fn call(&mut self, words: &[&[u8]]) -> Result<Reply, Failure> {
-        let mut replies = self.call_all(&[words.to_vec()]).await?;
-        replies.pop().ok_or_else(|| Failure::from(io::Error::from(io::ErrorKind::UnexpectedEof)))
+        let mut sent = Vec::with_capacity(USUAL_BYTES);
+        self.encode(words, &mut sent);
+        self.send(&sent).await?;
+        self.reply().await
     }
 
     /// Runs commands that are sent together. The first error reply becomes a [`Failure`].
@@ -71,18 +98,26 @@ impl InternalConnection {
         requests: &[Vec<&[u8]>],
     ) -> Result<Vec<Reply>, Failure> {
         let mut sent = Vec::new();
-        for words in requests {
-            let timeout = self.synced_ms.as_ref().filter(|_| !words.starts_with(&[b"HELLO"]));
-            let wrapper = timeout.into_iter().flat_map(|ms| [b"SYNCED", ms.as_bytes()]);
-            let words: Vec<&[u8]> = wrapper.chain(words.iter().copied()).collect();
-            ReplyWriter::new(&mut sent, Protocol::Resp2).request(&words);
-        }
-        self.stream.write_all(&sent).await.inspect_err(|_| self.is_broken = true)?;
+        requests.iter().for_each(|words| self.encode(words, &mut sent));
+        self.send(&sent).await?;
         let mut replies = Vec::with_capacity(requests.len());
         while replies.len() < requests.len() {
             replies.push(self.reply().await?);
         }
         Ok(replies)
+    }
+
+    /// Appends a request to `sent`.
+    fn encode(&self, words: &[&[u8]], sent: &mut Vec<u8>) {
+        let mut writer = ReplyWriter::new(sent, Protocol::Resp2);
+        match self.synced_ms.as_ref().filter(|_| !words.starts_with(&[b"HELLO"])) {
+            Some(ms) => writer.request(&[&[b"SYNCED", ms.as_bytes()], words].concat()),
+            None => writer.request(words),
+        }
+    }
+
+    async fn send(&mut self, sent: &[u8]) -> io::Result<()> {
+        self.stream.write_all(sent).await.inspect_err(|_| self.is_broken = true)
     }
 
     async fn reply(&mut self) -> Result<Reply, Failure> {
@@ -110,7 +145,7 @@ impl InternalConnection {
             if let Some(len) = scanner.find_end(&self.input) {
                 return read_reply(&mut self.input.drain(..len).as_slice());
             }
-            self.input.reserve(READ_BYTES);
+            self.input.reserve(USUAL_BYTES);
             if self.stream.read_buf(&mut self.input).await? == 0 {
                 return Err(io::ErrorKind::UnexpectedEof.into());
             }

@@ -1,21 +1,35 @@
 //! Replies of the server as JSON.
 
+use axum::body::Body;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use headcount_client::Reply;
+use serde::Serialize;
 use serde_json::{Map, Value};
-use std::fmt::Display;
 
-/// Creates a response of JSON. It must not be cached, because counts change all the time.
-pub(crate) fn encode(status: StatusCode, value: &impl Display) -> Response {
-    let mut response = (status, format!("{value}\n")).into_response();
+/// A size that most responses do not exceed.
+const USUAL_BYTES: usize = 128;
+
+/// Creates a response of JSON. Fields of a struct appear in their order, those of a map sorted.
+pub(crate) fn encode(status: StatusCode, value: &impl Serialize) -> Response {
+    let mut body = Vec::with_capacity(USUAL_BYTES);
+    match serde_json::to_writer(&mut body, value) {
+        Ok(()) => encoded(status, body),
+        Err(_) => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
+    }
+}
+
+/// Creates a response of encoded JSON. It must not be cached, because counts change all the time.
+pub(crate) fn encoded(status: StatusCode, mut body: Vec<u8>) -> Response {
+    body.push(b'\n');
+    let mut response = (status, Body::from(body)).into_response();
     let headers = response.headers_mut();
-    headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
-    headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    headers.insert(header::CONTENT_TYPE, const { HeaderValue::from_static("application/json") });
+    headers.insert(header::CACHE_CONTROL, const { HeaderValue::from_static("no-store") });
     response
 }
 
-pub(crate) fn ok(value: &impl Display) -> Response {
+pub(crate) fn ok(value: &impl Serialize) -> Response {
     encode(StatusCode::OK, value)
 }
 

@@ -3,7 +3,7 @@
 use super::error::Failure;
 use super::inputs::Inputs;
 use super::internal_connection::{InternalConnection, unexpected};
-use super::json::{ok, text};
+use super::json::{encoded, text};
 use super::parameters::Path;
 use super::routes::{App, Commands};
 use axum::extract::State;
@@ -63,7 +63,9 @@ pub(crate) async fn range(
     let zone = app.node.config().recording.history_zone.clone();
     let zone =
         if zone.is_utc() { String::new() } else { format!(r#","timezone":"{}""#, zone.name()) };
-    Ok(ok(&format!(r#"{{"aggregation":"{aggregation}","key":{key},"points":[{points}]{zone}}}"#)))
+    let body =
+        format!(r#"{{"aggregation":"{aggregation}","key":{key},"points":[{points}]{zone}}}"#);
+    Ok(encoded(StatusCode::OK, body.into_bytes()))
 }
 
 /// Chooses sums for a counter, and peaks for other types. If the key does not exist, or the user

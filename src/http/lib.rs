@@ -1,8 +1,8 @@
 //! The HTTP server: counters and online users as JSON, health checks, metrics and the dashboard.
 //!
-//! It runs on a thread of its own, and executes commands as a client of this server.
-//! `internal_connection` is the connection to the server, `access` checks each request, and
-//! `routes` lists the paths.
+//! It runs on a thread of its own, which also executes the commands of its requests. Each request
+//! is a client of this server. `internal_connection` is its connection, `access` checks each
+//! request, and `routes` lists the paths.
 #![warn(unreachable_pub)]
 
 mod accepted;
@@ -39,7 +39,8 @@ mod routes;
 mod slow_log;
 mod thread;
 
+pub use internal_connection::{Connect, RequestClient};
 pub use metrics::row::Row as MetricRow;
 pub use metrics::table::{GROUP_ROWS, PEER_ROWS, SECTIONS as METRIC_SECTIONS};
-pub use permits::{CONNECTIONS_MAX, PERMITS_MAX};
+pub use permits::CONNECTIONS_MAX;
 pub use thread::{HttpError, HttpThread};

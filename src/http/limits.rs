@@ -10,7 +10,7 @@ use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::Response;
 use headcount_client::Reply;
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
-use serde_json::json;
+use serde::Serialize;
 
 /// What a quoted string in a header field cannot contain.
 const UNQUOTED: &AsciiSet = &CONTROLS.add(b'"').add(b'\\').add(b'%');
@@ -32,6 +32,16 @@ struct Answer {
     /// Milliseconds until the request can pass, or `None` if it never will.
     retry_ms: Option<i64>,
     free_ms: i64,
+}
+
+/// The body of a response.
+#[derive(Serialize)]
+struct Outcome<'a> {
+    free_ms: i64,
+    key: &'a str,
+    left: i64,
+    retry_ms: Option<i64>,
+    taken: i64,
 }
 
 /// Returns what is left, and takes nothing.
@@ -144,10 +154,8 @@ impl<'a> LimitRequest<'a> {
         let Answer { taken, left, retry_ms, free_ms } = *answer;
         let is_refused = self.is_refused(answer);
         let status = if is_refused { StatusCode::TOO_MANY_REQUESTS } else { StatusCode::OK };
-        let body = json!({
-            "key": self.key, "taken": taken, "left": left, "retry_ms": retry_ms, "free_ms": free_ms,
-        });
-        let mut response = encode(status, &body);
+        let mut response =
+            encode(status, &Outcome { free_ms, key: self.key, left, retry_ms, taken });
         let mut put = |field, value: String| {
             let value = HeaderValue::try_from(value);
             value.ok().and_then(|value| response.headers_mut().insert(field, value))

@@ -1,7 +1,7 @@
 //! Accepts HTTP connections and serves their requests.
 
-use super::permits::{ConnectionActivity, OpenConnections};
-use super::routes::{App, HttpClient};
+use super::permits::OpenConnections;
+use super::routes::{App, HttpClient, respond};
 use super::thread::HttpListeners;
 use axum::Router;
 use axum::body::Body;
@@ -11,9 +11,9 @@ use hyper::server::conn::{http1, http2};
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use std::cell::RefCell;
+use std::convert::Infallible;
 use std::future::poll_fn;
 use std::io;
-use std::net::SocketAddr;
 use std::rc::{Rc, Weak};
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -22,7 +22,6 @@ use tokio::net::TcpStream;
 use tokio::sync::Notify;
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::{sleep, timeout};
-use tower_service::Service;
 
 /// Time that a client has for its TLS handshake, and for the header of a request.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -44,9 +43,8 @@ pub(crate) async fn run(app: Arc<App>, listeners: HttpListeners, stop: &Notify) 
             () = stop.notified() => break,
             accepted = poll_fn(|context| poll_accept(&listeners, context)) => match accepted {
                 Ok((stream, peer)) if connections.make_room() => {
-                    let activity = Arc::new(ConnectionActivity::default());
-                    let work =
-                        serve(app.clone(), router.clone(), stream, peer, activity.clone());
+                    let activity = peer.activity.clone();
+                    let work = serve(app.clone(), router.clone(), stream, peer);
                     connections.add(activity, tasks.spawn_local(work));
                 }
                 Ok(_) => {}
@@ -74,12 +72,12 @@ pub(crate) async fn run(app: Arc<App>, listeners: HttpListeners, stop: &Notify) 
 fn poll_accept(
     listeners: &HttpListeners,
     context: &mut Context<'_>,
-) -> Poll<io::Result<(TcpStream, HttpClient)>> {
+) -> Poll<io::Result<(TcpStream, Arc<HttpClient>)>> {
     let plain = listeners.plain.iter().map(|listener| (listener, false));
     for (listener, uses_tls) in plain.chain(listeners.tls.iter().map(|listener| (listener, true))) {
         if let Poll::Ready(accepted) = listener.poll_accept(context) {
             return Poll::Ready(
-                accepted.map(|(stream, address)| (stream, HttpClient { address, uses_tls })),
+                accepted.map(|(stream, address)| (stream, HttpClient::new(address, uses_tls))),
             );
         }
     }
@@ -87,24 +85,15 @@ fn poll_accept(
 }
 
 /// Serves the requests of one connection.
-async fn serve(
-    app: Arc<App>,
-    router: Router,
-    stream: TcpStream,
-    peer: HttpClient,
-    activity: Arc<ConnectionActivity>,
-) {
+async fn serve(app: Arc<App>, router: Router, stream: TcpStream, peer: Arc<HttpClient>) {
     let address = peer.address;
     let stream = match secure(&app, stream, &peer).await {
         Ok(stream) => stream,
         Err(error) => return tracing::debug!("No HTTP connection with {address}: {error}"),
     };
     let service = service_fn(move |request: hyper::Request<hyper::body::Incoming>| {
-        let mut request = request.map(Body::new);
-        activity.note();
-        request.extensions_mut().insert(peer);
-        request.extensions_mut().insert(activity.clone());
-        router.clone().call(request)
+        let (app, router, peer) = (app.clone(), router.clone(), peer.clone());
+        async move { Ok::<_, Infallible>(respond(&app, router, peer, request.map(Body::new)).await) }
     });
     let ended = if stream.has_agreed_on(HTTP2) {
         let requests = Rc::default();
@@ -117,7 +106,8 @@ async fn serve(
         server.serve_connection(TokioIo::new(stream), service).await
     } else {
         let mut server = http1::Builder::new();
-        server.timer(TokioTimer::new()).header_read_timeout(PATIENCE);
+        // Responses are short, so one copy and a plain write cost less than a vectored write.
+        server.timer(TokioTimer::new()).header_read_timeout(PATIENCE).writev(false);
         server.serve_connection(TokioIo::new(stream), service).await
     };
     if let Err(error) = ended {
@@ -155,9 +145,4 @@ async fn secure(app: &App, stream: TcpStream, peer: &HttpClient) -> io::Result<S
         Some(contexts) => timeout(PATIENCE, stream.accept_tls(contexts.http.clone())).await?,
         None => Ok(stream),
     }
-}
-
-/// Formats an address as CLIENT LIST shows it.
-pub(crate) fn shown(address: SocketAddr) -> String {
-    SocketAddr::new(address.ip().to_canonical(), address.port()).to_string()
 }

@@ -11,6 +11,7 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
 use headcount_client::Reply;
+use serde::Serialize;
 use serde_json::json;
 use std::sync::Arc;
 
@@ -68,6 +69,15 @@ pub(crate) async fn status(
     Ok(ok(&json!({ "key": key, "member": member, "online": is_online, "since": since_ms })))
 }
 
+/// The response to a heartbeat.
+#[derive(Serialize)]
+struct Renewed {
+    key: String,
+    member: String,
+    new: bool,
+    ttl: u32,
+}
+
 /// Adds a member for `ttl` seconds, or renews it.
 pub(crate) async fn heartbeat(
     Path((key, member)): Path<(String, String)>,
@@ -78,7 +88,7 @@ pub(crate) async fn heartbeat(
     let seconds = ttl.to_string();
     let words = [b"SADDEX", key.as_bytes(), seconds.as_bytes(), member.as_bytes()];
     let is_new = commands.connection.integer(&inputs.once(&words)).await? == 1;
-    Ok(ok(&json!({ "key": key, "member": member, "ttl": ttl, "new": is_new })))
+    Ok(ok(&Renewed { key, member, new: is_new, ttl }))
 }
 
 /// Removes a member, at once or unless a heartbeat renews it within `after` seconds.

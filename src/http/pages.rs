@@ -1,10 +1,9 @@
 //! The static files that are compiled into the program.
 
 use super::error::Failure;
-use axum::extract::{Path, Request};
+use axum::extract::Path;
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, StatusCode, header};
-use axum::middleware::Next;
 use axum::response::{Html, IntoResponse, Response};
 
 const DASHBOARD: &str = include_str!("dashboard/index.html");
@@ -49,16 +48,13 @@ pub(crate) async fn dashboard_file(Path(name): Path<String>) -> Result<Response,
     Ok((headers, *text).into_response())
 }
 
-/// Middleware for requests of the dashboard, which asks for passwords itself. If the server asked
-/// for `Basic`, the browser would open a dialog of its own.
-pub(crate) async fn without_dialog(request: Request, next: Next) -> Response {
-    let is_dashboard = request.headers().contains_key("x-requested-with");
-    let mut response = next.run(request).await;
-    if is_dashboard && response.headers().contains_key(header::WWW_AUTHENTICATE) {
+/// Adapts a response to the dashboard, which asks for passwords itself. If the server asked for
+/// `Basic`, the browser would open a dialog of its own.
+pub(crate) fn avoid_dialog(response: &mut Response) {
+    if response.headers().contains_key(header::WWW_AUTHENTICATE) {
         let scheme = HeaderValue::from_static("Bearer realm=\"headcount\"");
         response.headers_mut().insert(header::WWW_AUTHENTICATE, scheme);
     }
-    response
 }
 
 /// Whether a request only watches the server: it is for a path that exists for this, or the

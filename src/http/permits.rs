@@ -17,7 +17,7 @@ use tokio::task::{AbortHandle, Id};
 /// Maximum number of connections.
 pub const CONNECTIONS_MAX: usize = 1_200;
 /// Maximum number of requests that run commands, viewers included. Further ones wait.
-pub const PERMITS_MAX: usize = 1_100;
+const PERMITS_MAX: usize = 1_100;
 /// Maximum number of viewers of live counts. They stay for long, so other requests need permits of
 /// their own.
 const VIEWERS_MAX: usize = 1_000;

@@ -1,42 +1,40 @@
 //! The paths of the HTTP server.
 
 use super::accepted::SyncedMs;
-use super::access::{Credentials, Login, check};
+use super::access::{Credentials, Login};
 use super::error::Failure;
 use super::events::Watches;
 use super::history::LoadHistory;
 use super::internal_connection::InternalConnection;
-use super::listener::shown;
 use super::members::MemberLists;
 use super::metrics::LastScrape;
 use super::monitor::Monitoring;
 use super::permits::{ConnectionActivity, Permits, RequestPermit};
 use super::{
-    accepted, counters, events, health, history, hot_keys, key_history, keys, limits, metrics,
-    nodes, online, overview, pages, problems, slow_log,
+    accepted, access, counters, events, health, history, hot_keys, key_history, keys, limits,
+    metrics, nodes, online, overview, pages, problems, slow_log,
 };
 use axum::Router;
-use axum::extract::{DefaultBodyLimit, FromRequestParts, Request, State};
-use axum::http::StatusCode;
+use axum::extract::{FromRequestParts, Request};
 use axum::http::request::Parts;
-use axum::middleware::{Next, from_fn, from_fn_with_state};
+use axum::http::{Method, StatusCode};
+use axum::middleware::from_fn;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post, put};
-use headcount_node::{InternalConnector, Node};
+use headcount_node::Node;
+use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
+use tower_service::Service;
 
-/// Maximum size of a request's body. The longest valid body has only a few numbers.
-const BODY_BYTES_MAX: usize = 4 << 10;
 /// Time in which a request has to arrive and be answered. Meanwhile it holds one of `maxclients`.
 const TIME_MAX: Duration = Duration::from_secs(30);
 
 /// The state that all HTTP requests share.
 pub(crate) struct App {
     pub(crate) node: Arc<Node>,
-    pub(crate) connector: InternalConnector,
     pub(crate) watches: Watches,
     pub(crate) member_lists: MemberLists,
     pub(crate) history: LoadHistory,
@@ -46,12 +44,11 @@ pub(crate) struct App {
 }
 
 impl App {
-    pub(crate) fn new(node: Arc<Node>, connector: InternalConnector) -> App {
+    pub(crate) fn new(node: Arc<Node>) -> App {
         App {
             monitoring: Monitoring::new(node.clone()),
             permits: Permits::default(),
             node,
-            connector,
             watches: Watches::default(),
             member_lists: MemberLists::default(),
             history: LoadHistory::default(),
@@ -61,10 +58,20 @@ impl App {
 }
 
 /// The client at the other end of a connection.
-#[derive(Clone, Copy)]
 pub(crate) struct HttpClient {
     pub(crate) address: SocketAddr,
+    /// The address as CLIENT LIST shows it.
+    pub(crate) shown_address: String,
     pub(crate) uses_tls: bool,
+    pub(crate) activity: Arc<ConnectionActivity>,
+}
+
+impl HttpClient {
+    pub(crate) fn new(address: SocketAddr, uses_tls: bool) -> Arc<HttpClient> {
+        let shown = SocketAddr::new(address.ip().to_canonical(), address.port());
+        let (shown_address, activity) = (shown.to_string(), Arc::default());
+        Arc::new(HttpClient { address, shown_address, uses_tls, activity })
+    }
 }
 
 /// The commands of a request, which run as its user.
@@ -87,13 +94,12 @@ impl FromRequestParts<Arc<App>> for Commands {
 
     async fn from_request_parts(parts: &mut Parts, app: &Arc<App>) -> Result<Commands, Failure> {
         let Login(credentials) = Login::from_request_parts(parts, app).await?;
-        let activity =
-            parts.extensions.get::<Arc<ConnectionActivity>>().cloned().unwrap_or_default();
-        let permit = app.permits.take(activity).await;
-        let monitoring = pages::is_polling(parts).then(|| app.connector.for_monitoring());
-        let connector = monitoring.as_ref().unwrap_or(&app.connector);
+        let client = parts.extensions.get::<Arc<HttpClient>>();
+        let permit =
+            app.permits.take(client.map(|it| it.activity.clone()).unwrap_or_default()).await;
+        let (addr, is_monitoring) = (client_address(parts), pages::is_polling(parts));
         let mut connection =
-            InternalConnection::open(connector, client_address(parts), &credentials).await?;
+            InternalConnection::open(&app.node, addr, &credentials, is_monitoring).await?;
         connection.synced_ms = parts.extensions.get().map(|SyncedMs(ms)| ms.to_string());
         Ok(Commands { connection, credentials, permit })
     }
@@ -101,11 +107,40 @@ impl FromRequestParts<Arc<App>> for Commands {
 
 /// Returns the address of a request's client, as CLIENT LIST shows it.
 pub(crate) fn client_address(request: &Parts) -> String {
-    request.extensions.get::<HttpClient>().map(|peer| shown(peer.address)).unwrap_or_default()
+    let client = request.extensions.get::<Arc<HttpClient>>();
+    client.map(|client| client.shown_address.clone()).unwrap_or_default()
 }
 
-/// All paths but those of health checks are subject to [`check`]. A route gets only the
-/// parameters that [`accepted`] lists for it.
+/// Answers a request. All paths but those of health checks are subject to [`access::check`].
+///
+/// These steps are no layers of the router, each of which would take about as long as a command.
+pub(crate) async fn respond(
+    app: &App,
+    mut router: Router,
+    client: Arc<HttpClient>,
+    mut request: Request,
+) -> Response {
+    client.activity.note();
+    let is_dashboard = request.headers().contains_key("x-requested-with");
+    let mut origin = None;
+    if !matches!(request.uri().path(), "/health" | "/ready") {
+        match access::check(app, &client, &request) {
+            Ok(allowed) => origin = allowed,
+            Err(failure) => return failure.into_response(),
+        }
+        if request.method() == Method::OPTIONS {
+            return access::permit(StatusCode::NO_CONTENT.into_response(), origin);
+        }
+    }
+    request.extensions_mut().insert(client);
+    let mut response = limit_time(TIME_MAX, router.call(request)).await;
+    if is_dashboard {
+        pages::avoid_dialog(&mut response);
+    }
+    access::permit(response, origin)
+}
+
+/// A route gets only the parameters that [`accepted`] lists for it.
 pub(crate) fn router(app: Arc<App>) -> Router {
     Router::new()
         .route("/openapi.json", get(pages::openapi))
@@ -132,6 +167,8 @@ pub(crate) fn router(app: Arc<App>) -> Router {
         .route("/keys", get(keys::largest))
         .route("/keys/{key}", get(keys::describe))
         .route("/hotkeys", post(hot_keys::find))
+        .route("/health", get(health::health))
+        .route("/ready", get(health::ready))
         .route_layer(from_fn(accepted::check))
         // Other sites add parameters of their own to the links that lead to a page.
         .route("/", get(pages::dashboard))
@@ -140,13 +177,6 @@ pub(crate) fn router(app: Arc<App>) -> Router {
             Failure::new(StatusCode::NOT_FOUND, "no such path: /openapi.json lists all")
         })
         .method_not_allowed_fallback(other_method)
-        .layer(from_fn_with_state(app.clone(), check))
-        .layer(from_fn(pages::without_dialog))
-        .route("/health", get(health::health).route_layer(from_fn(accepted::check)))
-        .route("/ready", get(health::ready).route_layer(from_fn(accepted::check)))
-        .method_not_allowed_fallback(other_method)
-        .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
-        .layer(from_fn_with_state(TIME_MAX, limit_time))
         .with_state(app)
 }
 
@@ -155,9 +185,12 @@ async fn other_method() -> Failure {
     Failure::new(StatusCode::METHOD_NOT_ALLOWED, reason)
 }
 
-/// Middleware that ends requests whose body does not arrive, or whose command takes too long.
-async fn limit_time(State(limit): State<Duration>, request: Request, next: Next) -> Response {
-    timeout(limit, next.run(request)).await.unwrap_or_else(|_| {
+/// Ends a request whose body does not arrive, or whose command takes too long.
+async fn limit_time(
+    limit: Duration,
+    response: impl Future<Output = Result<Response, Infallible>>,
+) -> Response {
+    timeout(limit, response).await.map(|Ok(response)| response).unwrap_or_else(|_| {
         let reason = format!("the request has taken more than {} seconds", limit.as_secs());
         Failure::new(StatusCode::REQUEST_TIMEOUT, reason).into_response()
     })
@@ -168,21 +201,18 @@ mod tests {
     use super::*;
     use axum::body::{Body, Bytes};
     use futures_util::stream::pending;
-    use std::convert::Infallible;
-    use tower_service::Service;
 
     #[test]
     fn a_body_that_never_arrives_ends_the_request() {
         let send = |limit, body| {
             let read = post(|_: Bytes| async { "complete" });
-            let limited = from_fn_with_state(limit, limit_time);
-            let mut router: Router = Router::new().route("/", read).layer(limited);
+            let mut router: Router = Router::new().route("/", read);
             let request = Request::post("/").body(body).expect("a request");
             let runtime = tokio::runtime::Builder::new_current_thread()
                 .enable_time()
                 .build()
                 .expect("a runtime");
-            runtime.block_on(router.call(request)).expect("a response").status()
+            runtime.block_on(limit_time(limit, router.call(request))).status()
         };
         assert_eq!(send(TIME_MAX, Body::from("1")), StatusCode::OK);
         let endless = Body::from_stream(pending::<Result<Bytes, Infallible>>());

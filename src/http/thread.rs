@@ -1,17 +1,17 @@
 //! The thread that serves HTTP.
 
+use super::internal_connection::{CONNECT, Connect};
 use super::listener;
 use super::routes::App;
 use headcount_net::tcp::{self, BindError};
-use headcount_node::{InternalConnector, Node};
+use headcount_node::Node;
 use std::io;
 use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
 use std::time::Duration;
 use tokio::net::TcpListener;
-use tokio::runtime;
+use tokio::runtime::{self, LocalOptions};
 use tokio::sync::Notify;
-use tokio::task::LocalSet;
 
 /// Time that running requests have when the server stops.
 const SHUTDOWN_GRACE: Duration = Duration::from_millis(500);
@@ -37,21 +37,23 @@ pub(crate) struct HttpListeners {
 }
 
 impl HttpThread {
-    /// Begins to listen; returns `None` if neither `http-port` nor `http-tls-port` is set.
+    /// Begins to listen; returns `None` if neither `http-port` nor `http-tls-port` is set. The
+    /// new thread calls `connector` once.
     pub fn start(
         node: &Arc<Node>,
-        connector: InternalConnector,
+        connector: impl FnOnce(Arc<Node>) -> Connect + Send + 'static,
     ) -> Result<Option<HttpThread>, HttpError> {
         let http = &node.config().http;
         if http.port == 0 && http.tls_port == 0 {
             return Ok(None);
         }
-        let app = Arc::new(App::new(node.clone(), connector));
+        let app = Arc::new(App::new(node.clone()));
         let stop = Arc::new(Notify::new());
         let stopped = stop.clone();
         let (started, start) = mpsc::sync_channel(1);
         let work = move || {
-            let opened = runtime::Builder::new_current_thread().enable_all().build();
+            let mut builder = runtime::Builder::new_current_thread();
+            let opened = builder.enable_all().build_local(LocalOptions::default());
             let opened = opened.map_err(HttpError::from).and_then(|runtime| {
                 let listeners = runtime.block_on(async { open(&app.node) })?;
                 Ok((runtime, listeners))
@@ -60,7 +62,11 @@ impl HttpThread {
                 Ok((runtime, listeners)) => {
                     // The thread that has started this one waits for the result.
                     let _ = started.send(Ok(()));
-                    LocalSet::new().block_on(&runtime, listener::run(app, listeners, &stopped));
+                    runtime.block_on(async {
+                        CONNECT.set(Some(connector(app.node.clone())));
+                        listener::run(app, listeners, &stopped).await;
+                        CONNECT.set(None);
+                    });
                     runtime.shutdown_timeout(SHUTDOWN_GRACE);
                 }
                 Err(error) => {

@@ -27,7 +27,7 @@ mod tracking;
 
 pub use clients::access::{Access, Account, FileDigests, Followed};
 pub use clients::flag as client_flag;
-pub use clients::internal::{InternalClient, InternalConnector, Origin};
+pub use clients::internal::{InternalClient, InternalConnector};
 pub(crate) use clients::log_limit::LogLimits;
 pub(crate) use clients::monitors::Monitors;
 pub(crate) use clients::pause::Pause;

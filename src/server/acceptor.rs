@@ -15,7 +15,7 @@ use headcount_net::Stream;
 use headcount_net::tcp::{self, Probes};
 use headcount_node::clients::flag;
 use headcount_node::clock::unix_ms;
-use headcount_node::{CachedConfig, InternalClient, NewClient, Node, Origin, ThreadStats};
+use headcount_node::{CachedConfig, InternalClient, NewClient, Node, ThreadStats};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -70,41 +70,10 @@ impl Acceptor {
         }
     }
 
-    /// Serves a client that this process has connected itself, or a node that forwards commands.
-    async fn accept_internal(&self, InternalClient { socket, origin }: InternalClient) {
-        headcount_command::shared_users::follow(&self.node);
-        let client = |registration| ConnectionKind::Client { registration, tls: None };
-        let caller = match origin {
-            Origin::Process(addr) => self.register(addr, String::new(), false).map(client),
-            Origin::Monitoring(addr) => self
-                .register(addr, String::new(), false)
-                .inspect(|it| it.client.set_flag(headcount_node::client_flag::MONITORING, true))
-                .map(client),
-            Origin::Node(forwarder) => Some(ConnectionKind::Link(forwarder)),
-        };
-        // Without a registration, the socket is closed.
-        if let Some(caller) = caller {
-            self.workers.hand_over(AcceptedClient { socket, caller }).await;
-        }
-    }
-
-    /// Adds a client to the node's list, unless there are `maxclients` already. Dropping the result
-    /// removes the client from all lists.
-    fn register(
-        &self,
-        addr: String,
-        laddr: String,
-        unix_socket: bool,
-    ) -> Option<ClientRegistration> {
-        let client = NewClient { addr, laddr, unix_socket, created_ms: unix_ms() };
-        let max_clients = usize::try_from(self.node.config().maxclients).unwrap_or(usize::MAX);
-        let Some(client) = self.node.clients.register(client, max_clients) else {
-            self.thread_stats.refused_connection();
-            return None;
-        };
-        self.thread_stats.accepted_connection();
-        tracing::debug!("Accepted {}", client.addr);
-        Some(ClientRegistration { node: self.node.clone(), client })
+    /// Serves a node that forwards commands.
+    async fn accept_internal(&self, InternalClient { socket, forwarder }: InternalClient) {
+        let caller = ConnectionKind::Link(forwarder);
+        self.workers.hand_over(AcceptedClient { socket, caller }).await;
     }
 
     async fn welcome(&mut self, arrival: Arrival) {
@@ -120,7 +89,9 @@ impl Acceptor {
         if peer.is_some_and(|peer| self.node.is_protected_from(peer)) {
             return refuse(&mut stream, DENIED.as_bytes());
         }
-        let Some(registration) = self.register(addr, laddr, peer.is_none()) else {
+        let client = NewClient { addr, laddr, unix_socket: peer.is_none(), created_ms: unix_ms() };
+        let Some(registration) = ClientRegistration::new(&self.node, &self.thread_stats, client)
+        else {
             return refuse(&mut stream, FULL);
         };
         registration.client.set_flag(flag::TLS, uses_tls);

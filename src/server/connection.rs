@@ -111,6 +111,9 @@ struct Connection<'c> {
 pub(crate) async fn serve(shared: Rc<WorkerState>, stream: Transport, client: Arc<ClientHandle>) {
     let mut session = Session::new(client.clone(), &shared.node.access);
     session.execution.hands_over = true;
+    if stream.is_http() {
+        session.set_protocol(Protocol::Resp3);
+    }
     let mut connection = Connection {
         shared: &shared,
         stream,
@@ -207,6 +210,7 @@ impl Connection<'_> {
                     Stop::Starved => break,
                     Stop::Full if self.wants_counts() => Box::pin(self.await_counts()).await?,
                     Stop::Full if has_kept_up && self.has_unsent() => self.await_reader().await?,
+                    Stop::Full if self.stream.is_http() => self.shared.yield_in_turn().await,
                     Stop::Full => tokio::task::yield_now().await,
                     Stop::Paused { writes } => self.await_unpause(writes).await?,
                     Stop::After => self.finish_command().await?,

@@ -5,7 +5,7 @@
 
 use super::workers::thread_count;
 use headcount_config::Config;
-use headcount_http::{CONNECTIONS_MAX, PERMITS_MAX};
+use headcount_http::CONNECTIONS_MAX;
 
 /// Descriptors for listeners, the log and snapshots.
 const RESERVED: u64 = 48;
@@ -14,8 +14,8 @@ const RESERVED_PER_THREAD: u64 = 4;
 /// Descriptors for connections to peers, those in their handshake included.
 const RESERVED_FOR_PEERS: u64 = 192;
 
-/// Descriptors for HTTP connections, and for the commands that they run.
-const RESERVED_FOR_HTTP: u64 = (CONNECTIONS_MAX + PERMITS_MAX) as u64;
+/// Descriptors for HTTP connections, and for the runtime of their thread.
+const RESERVED_FOR_HTTP: u64 = CONNECTIONS_MAX as u64 + RESERVED_PER_THREAD;
 
 /// The limit of open files leaves no room for a single client.
 #[derive(Debug, thiserror::Error)]

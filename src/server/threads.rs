@@ -52,10 +52,8 @@ impl Threads {
             pidfile: _pidfile,
         } = self;
         let by = Instant::now() + PATIENCE;
-        if let Some(http) = http {
-            end_by(by, "HTTP clients", || http.stop());
-        }
-        let are_clients_gone = end_by(by, "clients", || workers.join()).is_some();
+        let is_http_over = http.is_none_or(|it| end_by(by, "HTTP clients", || it.stop()).is_some());
+        let are_clients_gone = end_by(by, "clients", || workers.join()).is_some() && is_http_over;
         // While the other threads end, the disk thread already writes and syncs the changes that
         // were acknowledged to clients.
         if let Some(disk) = node.disk() {

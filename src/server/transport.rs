@@ -4,22 +4,28 @@ use super::link::ServedChannel;
 use headcount_net::Stream;
 use std::io;
 use std::pin::Pin;
-use std::task::{Context, Poll};
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use std::task::{Context, Poll, Waker};
+use tokio::io::{AsyncRead, AsyncWrite, DuplexStream, ReadBuf};
 
 /// A client's socket, or the channel on which another node forwards a client's requests.
 pub(crate) enum Transport {
     Socket(Stream),
     Channel(ServedChannel),
+    /// The commands of an HTTP request that this thread serves. They begin in RESP3.
+    Http(DuplexStream),
 }
 
 impl Transport {
     #[inline]
     pub(crate) fn channel(&self) -> Option<&ServedChannel> {
         match self {
-            Transport::Socket(_) => None,
+            Transport::Socket(_) | Transport::Http(_) => None,
             Transport::Channel(channel) => Some(channel),
         }
+    }
+
+    pub(crate) fn is_http(&self) -> bool {
+        matches!(self, Transport::Http(_))
     }
 
     /// See [`Stream::try_write`].
@@ -28,6 +34,13 @@ impl Transport {
         match self {
             Transport::Socket(stream) => stream.try_write(bytes),
             Transport::Channel(channel) => channel.try_write(bytes),
+            Transport::Http(stream) => {
+                // Nobody is woken. A caller that has bytes left polls the stream for them.
+                match Pin::new(stream).poll_write(&mut Context::from_waker(Waker::noop()), bytes) {
+                    Poll::Ready(written) => written,
+                    Poll::Pending => Err(io::ErrorKind::WouldBlock.into()),
+                }
+            }
         }
     }
 
@@ -53,6 +66,7 @@ impl Transport {
         match self {
             Transport::Socket(stream) => Pin::new(stream).poll_read(context, buffer),
             Transport::Channel(channel) => Pin::new(channel).poll_read(context, buffer),
+            Transport::Http(stream) => Pin::new(stream).poll_read(context, buffer),
         }
     }
 
@@ -60,6 +74,7 @@ impl Transport {
         match self {
             Transport::Socket(stream) => stream,
             Transport::Channel(channel) => channel,
+            Transport::Http(stream) => stream,
         }
     }
 }

@@ -11,7 +11,7 @@ use headcount_command::request::permission::log_in_by_certificate;
 use headcount_config::Config;
 use headcount_net::{Socket, Stream};
 use headcount_node::clock::unix_ms;
-use headcount_node::{CachedConfig, ClientHandle, Node, OutcomeRelay, ThreadStats};
+use headcount_node::{CachedConfig, ClientHandle, NewClient, Node, OutcomeRelay, ThreadStats};
 use headcount_replication::handshake::Forwarder;
 use rustls::ServerConfig;
 use std::cell::{Cell, RefCell};
@@ -23,7 +23,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 use tokio::runtime::{self, LocalOptions};
-use tokio::sync::mpsc;
+use tokio::sync::{Semaphore, mpsc};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
@@ -61,6 +61,24 @@ pub(crate) enum ConnectionKind {
 pub(crate) struct ClientRegistration {
     pub(crate) node: Arc<Node>,
     pub(crate) client: Arc<ClientHandle>,
+}
+
+impl ClientRegistration {
+    /// Adds a client to the node's list, unless there are `maxclients` already.
+    pub(crate) fn new(
+        node: &Arc<Node>,
+        thread_stats: &ThreadStats,
+        client: NewClient,
+    ) -> Option<ClientRegistration> {
+        let max_clients = usize::try_from(node.config().maxclients).unwrap_or(usize::MAX);
+        let Some(client) = node.clients.register(client, max_clients) else {
+            thread_stats.refused_connection();
+            return None;
+        };
+        thread_stats.accepted_connection();
+        tracing::debug!("Accepted {}", client.addr);
+        Some(ClientRegistration { node: node.clone(), client })
+    }
 }
 
 impl Drop for ClientRegistration {
@@ -108,12 +126,15 @@ pub(crate) struct WorkerState {
     pub(crate) scripts: ScriptRunner,
     pub(crate) links: Links,
     pub(crate) outcomes: OutcomeRelay,
+    /// The queue of [`WorkerState::yield_in_turn`].
+    turns: Semaphore,
     stopping_since: Cell<Option<Instant>>,
 }
 
 impl WorkerState {
-    fn new(node: Arc<Node>, scripts: ScriptRunner) -> Rc<WorkerState> {
-        Rc::new_cyclic(|shared| {
+    /// Creates the state of the calling thread, in whose runtime it starts a task.
+    pub(crate) fn start(node: Arc<Node>, scripts: ScriptRunner) -> Rc<WorkerState> {
+        let shared = Rc::new_cyclic(|shared| {
             let (thread_stats, links) =
                 (node.stats.for_thread(), Links::new(node.clone(), executor(shared)));
             let (config, io_buffers, outcomes, stopping_since) = Default::default();
@@ -125,9 +146,22 @@ impl WorkerState {
                 scripts,
                 links,
                 outcomes,
+                turns: Semaphore::new(1),
                 stopping_since,
             }
-        })
+        });
+        if let Some(cluster) = shared.node.cluster.clone() {
+            let shared = shared.clone();
+            tokio::task::spawn_local(async move { shared.outcomes.run(&cluster).await });
+        }
+        shared
+    }
+
+    /// Yields, and lets only one caller go on between two polls of the system. Each attempt to lock
+    /// a script's keys stalls the thread for a moment, and a health check must not wait for all.
+    pub(crate) async fn yield_in_turn(&self) {
+        let _turn = self.turns.acquire().await;
+        tokio::task::yield_now().await;
     }
 
     /// Whether the server stops so soon that a further batch might not be answered.
@@ -232,16 +266,12 @@ async fn serve(
     scripts: ScriptRunner,
     mut inbox: mpsc::Receiver<(AcceptedClient, LoadGuard)>,
 ) {
-    let shared = WorkerState::new(Arc::clone(&node), scripts);
+    let shared = WorkerState::start(Arc::clone(&node), scripts);
     if number == 0 {
         let shared = shared.clone();
         tokio::task::spawn_local(async move {
             settle_pops(&shared.node, &shared.links, &shared.outcomes).await
         });
-    }
-    if let Some(cluster) = node.cluster.clone() {
-        let shared = shared.clone();
-        tokio::task::spawn_local(async move { shared.outcomes.run(&cluster).await });
     }
     let mut connections = JoinSet::new();
     let mut returning = pin!(unused_memory::keep_returning(&node.keyspace));

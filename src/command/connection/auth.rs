@@ -44,8 +44,7 @@ pub(crate) fn authenticate(
     user: &[u8],
     password: &[u8],
 ) -> Result<(), CommandError> {
-    let account = call.node.access.get(user);
-    match account.filter(|account| account.user().admits(password)) {
+    match call.node.access.admit(user, password) {
         Some(account) => {
             call.session.become_user(account);
             Ok(())

@@ -10,10 +10,10 @@ use super::access::{Credentials, Login};
 use super::error::Failure;
 use super::internal_connection::unexpected;
 use super::json;
-use super::listener::shown;
 use super::monitor::call;
 use super::routes::{App, HttpClient};
 use axum::Extension;
+use axum::body::Bytes;
 use axum::extract::State;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
@@ -29,6 +29,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use text::Exposition;
+use tokio::task::spawn_blocking;
 
 /// The buckets of LATENCY HISTOGRAM that are shown, from a microsecond to a second. They are the
 /// same on all nodes and for all commands, so that histograms can be added.
@@ -43,32 +44,39 @@ const FRESH: Duration = Duration::from_secs(1);
 
 /// The last response, when it was created, and for which user.
 #[derive(Default)]
-pub(crate) struct LastScrape(Mutex<Option<(Credentials, Instant, String)>>);
+pub(crate) struct LastScrape(Mutex<Option<(Credentials, Instant, Bytes)>>);
+
+impl LastScrape {
+    /// Returns the last response if the same user has just read it.
+    fn fresh(&self, credentials: &Credentials) -> Option<Bytes> {
+        let last = self.0.lock();
+        let (user, at, text) = last.as_ref()?;
+        (user == credentials && at.elapsed() < FRESH).then(|| text.clone())
+    }
+}
 
 pub(crate) async fn scrape(
     State(app): State<Arc<App>>,
-    Extension(peer): Extension<HttpClient>,
+    Extension(peer): Extension<Arc<HttpClient>>,
     Login(credentials): Login,
 ) -> Result<Response, Failure> {
-    let (shared, user) = (app.clone(), credentials.clone());
-    let read = move |client: &mut LocalClient| read(&shared, client, user);
-    let text = app.monitoring.run(app.node.clone(), shown(peer.address), credentials, read).await?;
+    let addr = peer.shown_address.clone();
+    let mut client = app.monitoring.log_in(&app.node, addr, &credentials).await?;
+    let text = match app.last_scrape.fresh(&credentials).filter(|_| client.session.authenticated) {
+        Some(text) => text,
+        None => spawn_blocking(move || read(&app, &mut client, credentials)).await??,
+    };
     Ok(([(header::CONTENT_TYPE, FORMAT)], text).into_response())
 }
 
-/// Returns the metrics, or the last ones if the same user has just read them.
-fn read(app: &App, client: &mut LocalClient, credentials: Credentials) -> Result<String, Failure> {
-    let known = app.last_scrape.0.lock().clone();
-    let is_fresh = |(user, at, _): &(Credentials, Instant, String)| {
-        *user == credentials && at.elapsed() < FRESH
-    };
-    if let Some((.., text)) = known.filter(is_fresh) {
-        return Ok(text);
-    }
+/// Returns the metrics, and keeps them for the same user's next requests.
+fn read(app: &App, client: &mut LocalClient, credentials: Credentials) -> Result<Bytes, Failure> {
     let text = match collect(app, client) {
         // A failed scrape would hide the problem `busy-script`.
-        Err(failure) if failure.is_busy() => return Ok(identity_and_problems(&app.node).finish()),
-        collected => collected?,
+        Err(failure) if failure.is_busy() => {
+            return Ok(identity_and_problems(&app.node).finish().into());
+        }
+        collected => Bytes::from(collected?),
     };
     *app.last_scrape.0.lock() = Some((credentials, Instant::now(), text.clone()));
     Ok(text)

@@ -123,6 +123,11 @@ impl Access {
         self.accounts.read().get(name).cloned()
     }
 
+    /// Returns the user with this name if it may log in with this password.
+    pub fn admit(&self, name: &[u8], password: &[u8]) -> Option<Arc<Account>> {
+        self.get(name).filter(|account| account.user().admits(password))
+    }
+
     /// All users, sorted by name.
     pub fn all(&self) -> Vec<Arc<Account>> {
         self.accounts.read().values().cloned().collect()

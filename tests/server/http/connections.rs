@@ -237,3 +237,69 @@ fn http2_has_many_streams_in_one_connection() {
         !show(&client.call(&["CLIENT", "LIST"])).contains("cmd=get")
     });
 }
+
+/// Sends a request on a connection that stays open, and returns the status of its response.
+fn status_on(connection: &mut BufReader<TcpStream>, login: &str) -> String {
+    let head = format!("POST /counters/a/increment HTTP/1.1\r\nHost: localhost\r\n{login}\r\n");
+    connection.get_mut().write_all(head.as_bytes()).expect("a server that reads");
+    let mut lines = connection.lines().map(|line| line.expect("a line"));
+    let status = lines.next().expect("a status");
+    lines.find(|line| line.starts_with('{')).expect("a body");
+    status.split(' ').nth(1).expect("a number").to_owned()
+}
+
+#[test]
+fn no_request_inherits_the_login_of_an_earlier_one() {
+    let (server, port) = server(&[]);
+    let mut client = server.connect();
+    let stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).expect("a connection");
+    stream.set_read_timeout(Some(patience())).expect("a timeout");
+    let mut connection = BufReader::new(stream);
+    let [old, new] = ["old", "new"].map(|it| format!("Authorization: Bearer ann:{it}\r\n"));
+    for (command, login, expected) in [
+        ("ACL SETUSER ann on >old ~* +@all", &*old, "200"),
+        ("ACL SETUSER ann resetpass >new", &old, "401"),
+        ("PING", &new, "200"),
+        ("ACL SETUSER ann -@write", &new, "403"),
+        ("PING", "", "200"),
+        ("ACL SETUSER ann +@all off", &new, "401"),
+        ("ACL SETUSER ann on", &new, "200"),
+        ("ACL DELUSER ann", &new, "401"),
+        ("CONFIG SET requirepass secret", "", "401"),
+    ] {
+        let reply = show(&client.call(&command.split(' ').collect::<Vec<_>>()));
+        assert!(!reply.starts_with("(error)"), "{command}: {reply}");
+        assert_eq!(status_on(&mut connection, login), expected, "after {command}");
+    }
+    assert_eq!(show(&client.call(&["GET", "a"])), "\"4\"");
+    assert!(show(&client.call(&["ACL", "LOG"])).contains("\"auth\""), "failed logins are logged");
+}
+
+#[test]
+fn fresh_metrics_need_a_password_that_was_set_since() {
+    let (server, port) = server(&[]);
+    assert_eq!(get(port, "/metrics").0, 200);
+    assert_eq!(show(&server.connect().call(&["CONFIG", "SET", "requirepass", "secret"])), "OK");
+    assert_eq!(get(port, "/metrics").0, 401);
+}
+
+/// The thread that answers health checks also executes the commands of other requests.
+#[test]
+fn requests_that_wait_for_a_script_do_not_hold_up_health_checks() {
+    let (server, port) = server(&["--busy-reply-threshold", "0"]);
+    let [mut listener, mut client] = [(); 2].map(|()| server.connect());
+    listener.call(&["SUBSCRIBE", "begun"]).expect("a reply");
+    let endless = "redis.call('get', 'a') redis.call('publish', 'begun', '') while true do end";
+    client.send(&[&["EVAL", endless, "0"]]).expect("a server that reads");
+    listener.receive().expect("the script holds the key");
+    let count = move || status(port, "POST /counters/a/increment", &[]);
+    let waiting = [(); 20].map(|()| std::thread::spawn(count));
+    let mut control = server.connect();
+    eventually("all requests wait", || {
+        show(&control.call(&["CLIENT", "LIST"])).matches("cmd=incrby").count() == waiting.len()
+    });
+    assert_eq!(get(port, "/health").0, 200);
+    assert_eq!(show(&control.call(&["SCRIPT", "KILL"])), "OK");
+    assert_eq!(waiting.map(|request| request.join().expect("a response")), [200; 20]);
+    assert_eq!(show(&control.call(&["GET", "a"])), "\"20\"");
+}
