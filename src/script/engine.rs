@@ -9,7 +9,7 @@ use super::outcome::{Raised, function, raise, text};
 use super::random::Random;
 use super::stack::{Caller, Lists, Passing};
 use super::to_reply::{Fields, ToReply};
-use super::{Digest, Failure, Host, Library, Script, bits, msgpack, packing, strings};
+use super::{Brevity, Digest, Failure, Host, Library, Script, bits, msgpack, packing, strings};
 use hashbrown::HashMap;
 use headcount_resp::Protocol;
 use mlua::chunk::ChunkMode;
@@ -132,6 +132,12 @@ impl Engine {
     /// Compiles a script and caches the result.
     pub fn compile(&mut self, script: &Script) -> std::result::Result<(), Failure> {
         self.function(script).map(drop)
+    }
+
+    /// Compiles a script and finds out whether it is brief. An invalid one is not.
+    pub fn brevity(&mut self, script: &Script) -> Brevity {
+        let Ok(function) = self.function(script) else { return Brevity::default() };
+        *script.brevity.get_or_init(|| Brevity::of(&function))
     }
 
     fn function(&mut self, script: &Script) -> std::result::Result<Function, Failure> {

@@ -6,6 +6,7 @@
 //!
 //! - `text`: a script before it runs, with its digest and its shebang line.
 //! - `library`, `libraries`, `loading`: function libraries, and how they register functions.
+//! - `brevity`, `bytecode`: which scripts and functions any thread may run.
 //! - `engine`: a Lua state. `prelude.lua` defines the sandbox, `host_calls` calls the server.
 //! - `stack`: passes arguments to scripts and from them, on Lua's stack.
 //! - `from_reply`, `to_reply`: conversion between RESP and Lua values.
@@ -17,6 +18,8 @@
 #![warn(unreachable_pub)]
 
 mod bits;
+mod brevity;
+mod bytecode;
 mod engine;
 mod format;
 mod from_reply;
@@ -38,6 +41,7 @@ mod text;
 mod to_reply;
 mod unpack;
 
+pub use brevity::Brevity;
 pub use engine::{Code, Engine, Settings};
 pub use libraries::{Libraries, LoadedLibrary};
 pub use library::{Library, Registered};

@@ -61,8 +61,9 @@ impl Libraries {
 
     /// Returns a function and the library that contains it.
     pub fn find(&self, function: &[u8]) -> Option<(&Arc<LoadedLibrary>, &Registered)> {
-        let name = std::str::from_utf8(function).ok()?.to_ascii_lowercase();
-        let (loaded, at) = self.functions.get(&name)?;
+        let name = std::str::from_utf8(function).ok()?;
+        let in_lower_case = || self.functions.get(&name.to_ascii_lowercase());
+        let (loaded, at) = self.functions.get(name).or_else(in_lower_case)?;
         Some((loaded, loaded.functions.get(*at)?))
     }
 
@@ -112,6 +113,7 @@ mod tests {
             name: (*name).into(),
             description: None,
             flags: FunctionFlags::default(),
+            brevity: Default::default(),
         };
         Arc::new(LoadedLibrary { library, functions: functions.iter().map(function).collect() })
     }

@@ -1,7 +1,7 @@
 //! The source of a function library, and the functions that it registers.
 
-use super::ScriptFlags;
 use super::text::{Digest, digest_of};
+use super::{Brevity, ScriptFlags};
 use headcount_config::split_words;
 
 const BAD_NAME: &str = "Library names can only contain letters, numbers, or underscores(_) and must be at least one character long";
@@ -75,6 +75,7 @@ pub struct Registered {
     pub name: Box<str>,
     pub description: Option<Box<[u8]>>,
     pub flags: FunctionFlags,
+    pub brevity: Brevity,
 }
 
 /// The flags with which a function was registered.

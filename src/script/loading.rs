@@ -1,7 +1,7 @@
 //! Loads libraries: runs their code once, which registers the functions.
 
 use super::library::{FunctionFlags, Registered, read_name};
-use super::{Digest, Engine, Failure, Library};
+use super::{Brevity, Digest, Engine, Failure, Library};
 use crate::engine::plain;
 use hashbrown::HashMap;
 use mlua::chunk::ChunkMode;
@@ -121,5 +121,6 @@ fn read(function: &Table) -> Result<(Registered, Function)> {
     for flag in function.raw_get::<Table>("flags")?.sequence_values::<mlua::LuaString>() {
         flags.add(&flag?.as_bytes());
     }
-    Ok((Registered { name, description, flags }, function.raw_get("callback")?))
+    let callback = function.raw_get("callback")?;
+    Ok((Registered { name, description, flags, brevity: Brevity::of(&callback) }, callback))
 }

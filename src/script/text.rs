@@ -1,6 +1,8 @@
 //! The source of a script and its properties.
 
+use super::Brevity;
 use sha1::{Digest as _, Sha1};
+use std::sync::OnceLock;
 
 /// The name of a script: the SHA-1 of its source in 40 lower-case hexadecimal digits.
 pub type Digest = [u8; 40];
@@ -23,17 +25,22 @@ pub struct Script {
     /// Start of the Lua code. It includes the end of the shebang line, so that errors report the
     /// right line numbers.
     pub(crate) code_at: usize,
-    /// Whether the script runs from top to bottom, without loops or functions, so that it takes no
-    /// longer than its commands.
-    pub is_brief: bool,
+    /// Known once a Lua state has been asked for it.
+    pub(crate) brevity: OnceLock<Brevity>,
 }
 
 impl Script {
     /// Parses the shebang line of a script.
     pub fn new(body: &[u8]) -> Result<Script, String> {
         let (flags, code_at) = read_shebang(body)?;
-        let is_brief = is_brief(body.get(code_at..).unwrap_or_default());
-        Ok(Script { digest: digest_of(body), body: body.into(), flags, code_at, is_brief })
+        let brevity = OnceLock::new();
+        Ok(Script { digest: digest_of(body), body: body.into(), flags, code_at, brevity })
+    }
+
+    /// Returns the result of [`Engine::brevity`](super::Engine::brevity), if that has been called.
+    #[inline]
+    pub fn brevity(&self) -> Option<Brevity> {
+        self.brevity.get().copied()
     }
 
     pub(crate) fn code(&self) -> &[u8] {
@@ -91,44 +98,6 @@ fn read_shebang(body: &[u8]) -> Result<(ScriptFlags, usize), String> {
     Ok((flags, end))
 }
 
-/// Whether the code contains no word of Lua that could repeat anything, and no function that is
-/// slow on long strings. Arguments in strings and comments count too, which is the safe side.
-fn is_brief(code: &[u8]) -> bool {
-    const SLOW_WORDS: &[&[u8]] = &[
-        b"while",
-        b"repeat",
-        b"for",
-        b"function",
-        b"goto",
-        b"loadstring",
-        b"load",
-        b"sort",
-        b"rep",
-        b"find",
-        b"match",
-        b"gmatch",
-        b"gfind",
-        b"gsub",
-        b"foreach",
-        b"foreachi",
-        b"pcall",
-        b"xpcall",
-        b"wrap",
-        b"resume",
-        b"_G",
-        b"getmetatable",
-        b"setmetatable",
-    ];
-    const MAX_BYTES: usize = 16 * 1024;
-    // Nested tables that share their parts multiply the size of the output.
-    const TABLES_MAX: usize = 4;
-    let is_of_word = |byte: &u8| byte.is_ascii_alphanumeric() || *byte == b'_';
-    let mut words = code.split(|byte| !is_of_word(byte)).filter(|word| !word.is_empty());
-    code.len() <= MAX_BYTES
-        && code.iter().filter(|byte| **byte == b'{').count() <= TABLES_MAX
-        && !words.any(|word| SLOW_WORDS.contains(&word))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -155,20 +124,5 @@ mod tests {
     #[test]
     fn a_script_is_named_by_its_digest() {
         assert_eq!(&digest_of(b"return 1"), b"e0e1f9fabfc9d4800c877a703b823ac0578ff8db");
-    }
-
-    #[test]
-    fn only_what_cannot_run_on_is_brief() {
-        let is_brief = |body: &str| Script::new(body.as_bytes()).is_ok_and(|it| it.is_brief);
-        let limiter = "local n = redis.call('INCR', KEYS[1])\nif n == 1 then \
-                       redis.call('EXPIRE', KEYS[1], ARGV[1]) end\nreturn n";
-        assert!(is_brief(limiter));
-        assert!(!is_brief("while true do end"));
-        assert!(!is_brief("for i = 1, 1e9 do end"));
-        assert!(!is_brief("local function f() return f() end f()"));
-        assert!(!is_brief("return ('x'):rep(1e9)"));
-        assert!(is_brief("return {1, {2}}"));
-        assert!(!is_brief(&"t = {t, t}\n".repeat(40)));
-        assert!(!is_brief("_G['load'..'string']('while true do end')()"));
     }
 }

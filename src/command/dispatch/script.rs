@@ -21,9 +21,9 @@ use headcount_store::Scope;
 use std::sync::atomic::Ordering;
 
 impl<'b> Batch<'b, '_> {
-    /// Runs EVAL and similar commands outside of a transaction. A brief script runs on this serving
-    /// thread if no other script runs; all others go to the script thread, because this thread also
-    /// serves other connections.
+    /// Runs EVAL, FCALL and similar commands outside of a transaction. A brief script or function
+    /// runs on this serving thread if no other one runs; all others go to the script thread, because
+    /// this thread also serves other connections.
     pub(super) fn execute_script(
         &mut self,
         request: &ResolvedRequest<'_>,
@@ -42,9 +42,11 @@ impl<'b> Batch<'b, '_> {
                     keyspace.has_expired_members(KeyRef::new(session.db, name), self.now_ms)
                 })
         };
-        let is_brief = is_brief(&self.node.scripts, entry, args) && !is_behind();
+        let version = keyspace.functions_version();
+        let is_brief = is_brief(self.node, entry, args, version) && !is_behind();
         let open = || keyspace.open_nowait(Scope::Script, Mode::Exclusive, self.now_ms);
-        match is_brief.then(open).flatten() {
+        // Until scripts are locked out, a function may be replaced by one that is not brief.
+        match is_brief.then(open).flatten().filter(|_| keyspace.functions_version() == version) {
             Some(_) if !self.is_still_here(request, session) => session.after = After::Repeat,
             Some(mut keys) => self.run(request, session, out, Some(&mut keys)),
             None => self.hand_over(request, session),
@@ -106,8 +108,13 @@ pub(crate) fn run_script(
     arguments: &[&[u8]],
     is_read_only: bool,
 ) -> Result<(), CommandError> {
-    with_state(call.node, |state| run_in(state, call, code, flags, (keys, arguments), is_read_only))
-        .map_err(CommandError::Script)?
+    with_state(call.node, |state| {
+        if matches!(code, Code::Function(..)) {
+            state.unload_old_libraries(call.node);
+        }
+        run_in(state, call, code, flags, (keys, arguments), is_read_only)
+    })
+    .map_err(CommandError::Script)?
 }
 
 fn run_in(
@@ -166,8 +173,12 @@ fn started(code: Code<'_>, args: Args<'_>) -> Option<Started> {
     match code {
         Code::Script(_) => None,
         Code::Function(_, name) => {
-            let words = args.iter().map(<[u8]>::to_vec).collect();
-            Some(Started { name: name.into(), words })
+            // The framing before the first argument and after the last one needs room too.
+            let mut request = Vec::with_capacity(args.bytes() + 32);
+            let mut writer = ReplyWriter::new(&mut request, Protocol::Resp2);
+            writer.array(args.len());
+            args.iter().for_each(|word| writer.bulk(word));
+            Some(Started { name: name.into(), request })
         }
     }
 }

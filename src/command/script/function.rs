@@ -339,8 +339,7 @@ fn stats(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
             call.reply.bulk(b"name");
             call.reply.bulk(function.name.as_bytes());
             call.reply.bulk(b"command");
-            call.reply.array(function.words.len());
-            function.words.iter().for_each(|word| call.reply.bulk(word));
+            call.reply.raw(&function.request);
             call.reply.bulk(b"duration_ms");
             call.reply.integer(i64::try_from(elapsed.as_millis()).unwrap_or(i64::MAX));
         }

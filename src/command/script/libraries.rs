@@ -4,7 +4,7 @@
 //! The version of that database changes with every write. Before functions are used, it is compared
 //! with the version of the loaded libraries, and new or changed ones are loaded.
 
-use crate::shared::lua::{log, with_engine};
+use crate::shared::lua::{log, with_engine, with_state};
 use crate::{Call, CommandError};
 use headcount_node::Node;
 use headcount_node::scripts::LoadedLibraries;
@@ -46,18 +46,10 @@ pub(crate) fn libraries(node: &Node, keys: &mut Keys<'_>) -> Result<Arc<Librarie
     let libraries = Arc::new(libraries);
     node.scripts.set_libraries(LoadedLibraries { version, libraries: libraries.clone() });
     if !known.libraries.is_empty() {
-        unload_others(node, &libraries);
+        // An error means that there is no Lua state, and so nothing to remove.
+        let _ = with_state(node, |state| state.unload_old_libraries(node));
     }
     Ok(libraries)
-}
-
-/// Removes deleted and replaced libraries from this thread's Lua state.
-fn unload_others(node: &Node, libraries: &Libraries) {
-    // An error means that there is no Lua state, and so nothing to remove.
-    let _ = with_engine(node, |engine| {
-        engine.keep_libraries(|name, digest| libraries.has(name, digest));
-        Ok(())
-    });
 }
 
 /// Locks the whole database of libraries and returns their names in order.

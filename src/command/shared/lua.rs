@@ -4,16 +4,15 @@ use crate::registry::CommandEntry;
 use crate::shared::script_lookup::{find_by_body, find_by_digest};
 use crate::table::{Flags, ScriptName};
 use crate::{Args, CommandError};
-use headcount_node::scripts::Running;
+use headcount_node::scripts::{LoadedLibraries, Running};
 use headcount_node::{CachedConfig, Node, REDIS_VERSION, Scripts};
-use headcount_script::{Digest, Engine, Failure, Script, Settings};
+use headcount_script::{Brevity, Digest, Engine, Failure, Script, Settings};
 use std::cell::RefCell;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-/// Maximum size of a script that EVAL may run on the serving thread. Longer ones always go to the
-/// script thread: the text is hashed to find out whether the script is brief, and again when it
-/// runs, which would take too long.
+/// Maximum size of a script that a serving thread may run. It has to compile the script to find out
+/// whether it is brief, and for EVAL it hashes the text twice.
 const BRIEF_MAX_BYTES: usize = 16 * 1024;
 /// Memory limit of a thread's Lua state. Lua counts long brackets in a C `int`, which a text below
 /// this limit cannot overflow.
@@ -27,6 +26,19 @@ pub(crate) struct ThreadState {
     pub(crate) config: CachedConfig,
     /// The memory of this state that the node's statistics include.
     bytes: usize,
+    /// The version of the libraries at the last [`ThreadState::unload_old_libraries`].
+    libraries_version: Option<u64>,
+}
+
+impl ThreadState {
+    /// Removes deleted and replaced libraries. The node has loaded its current ones.
+    pub(crate) fn unload_old_libraries(&mut self, node: &Node) {
+        if self.libraries_version != Some(node.keyspace.functions_version()) {
+            let LoadedLibraries { version, libraries } = node.scripts.libraries();
+            self.engine.keep_libraries(|name, digest| libraries.has(name, digest));
+            self.libraries_version = version;
+        }
+    }
 }
 
 thread_local! {
@@ -70,18 +82,37 @@ fn new_state(node: &Node) -> Result<Box<ThreadState>, Failure> {
         memory_max_bytes: MEMORY_MAX_BYTES,
         must_end: Arc::new(move || asked.must_end()),
     })?;
-    Ok(Box::new(ThreadState { running, engine, config: CachedConfig::default(), bytes: 0 }))
+    let config = CachedConfig::default();
+    Ok(Box::new(ThreadState { running, engine, config, bytes: 0, libraries_version: None }))
 }
 
-/// Whether a request's script is known to be brief, so that the serving thread may run it.
-/// Functions are never brief, because their libraries keep state in Lua variables, which exist only
-/// on the script thread.
-pub(crate) fn is_brief(scripts: &Scripts, entry: &CommandEntry, args: Args<'_>) -> bool {
-    let is_long = || args.get(1).is_some_and(|word| word.len() > BRIEF_MAX_BYTES);
-    if entry.command.script == Some(ScriptName::Text) && is_long() {
-        return false;
+/// Whether a request's script or function is known to be [brief](Brevity), so that the serving
+/// thread may run it. For a function, that holds while the libraries have this version.
+pub(crate) fn is_brief(
+    node: &Node,
+    entry: &CommandEntry,
+    args: Args<'_>,
+    libraries_version: u64,
+) -> bool {
+    let brevity = match (entry.command.script, args.get(1)) {
+        (Some(ScriptName::Function), Some(name)) => {
+            let LoadedLibraries { version, libraries } = node.scripts.libraries();
+            let function = libraries.find(name).filter(|_| version == Some(libraries_version));
+            function.map(|(_, function)| function.brevity)
+        }
+        (Some(_), Some(word)) if word.len() <= BRIEF_MAX_BYTES => {
+            script_of(&node.scripts, entry, args).and_then(|script| brevity_of(node, &script))
+        }
+        _ => None,
+    };
+    brevity.is_some_and(|brevity| brevity.holds_for(args.len().saturating_sub(3)))
+}
+
+fn brevity_of(node: &Node, script: &Script) -> Option<Brevity> {
+    if script.body.len() > BRIEF_MAX_BYTES {
+        return None;
     }
-    script_of(scripts, entry, args).is_some_and(|script| script.is_brief)
+    script.brevity().or_else(|| with_state(node, |state| state.engine.brevity(script)).ok())
 }
 
 /// Whether a request may write, so that CLIENT PAUSE WRITE blocks it.

@@ -45,8 +45,8 @@ pub enum ScriptKind {
 #[derive(Clone, Debug)]
 pub struct Started {
     pub name: Box<str>,
-    /// The request that called the function.
-    pub words: Vec<Vec<u8>>,
+    /// The request that called the function, as an encoded array.
+    pub request: Vec<u8>,
 }
 
 /// The state of the script or function that runs, or of the library that is being loaded.

@@ -95,3 +95,27 @@ fn a_remembered_read_excludes_increments() {
     session.after = After::Nothing;
     assert_eq!(run(node, session, &["GET k"]), "$1|1|");
 }
+
+#[test]
+fn only_brief_scripts_and_functions_stay_on_the_thread_of_their_client() {
+    let mut connected = Connected::with(|_| ());
+    let load = |connected: &mut Connected, body: &str| {
+        let register = format!("redis.register_function('f', function(keys) {body} end)");
+        let code = format!("#!lua name=lib\nlocal calls = 0 {register}").replace(' ', "\t");
+        assert_eq!(serve(connected, &format!("FUNCTION LOAD REPLACE {code}")).0, "$3|lib|");
+    };
+    for (body, first, second, is_handed_over) in [
+        ("return 7", ":7|", ":7|", false),
+        ("calls = calls + 1 return calls", ":1|", ":2|", true),
+        ("for i = 1, #keys do redis.call('incr', keys[i]) end return 8", ":8|", ":8|", false),
+        ("while true do return 9 end", ":9|", ":9|", true),
+    ] {
+        load(&mut connected, body);
+        for reply in [first, second] {
+            assert_eq!(serve(&mut connected, "FCALL F 1 k"), (reply.to_owned(), is_handed_over));
+        }
+    }
+    let script = format!("EVAL {} 0", "for i = 1, #ARGV do end return 1".replace(' ', "\t"));
+    assert_eq!(serve(&mut connected, &format!("{script} a b")), (":1|".to_owned(), false));
+    assert_eq!(serve(&mut connected, &(script + &" a".repeat(99))), (":1|".into(), true));
+}
