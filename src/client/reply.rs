@@ -53,19 +53,18 @@ fn read_within(input: &mut impl BufRead, bytes_max: u64) -> io::Result<Reply> {
     let (mut input, mut encoded) = (input.take(bytes_max), Vec::new());
     let mut open: Vec<OpenAggregate> = Vec::new();
     loop {
-        let token = read_token(&mut input, &mut encoded)?;
-        let mut done = match OpenAggregate::of(token) {
-            None => match scalar(token) {
-                None => return Err(invalid(format!("not a reply: {}", encoded.escape_ascii()))),
-                reply => reply,
-            },
-            Some(_) if open.len() == DEPTH_MAX => {
+        let mut done = match read_part(&mut input, &mut encoded)? {
+            Part::Scalar(reply) if open.is_empty() => return Ok(reply),
+            Part::Scalar(reply) => Some(reply),
+            Part::Header(_) if open.len() == DEPTH_MAX => {
                 return Err(invalid(format!("a reply nests deeper than {DEPTH_MAX} levels")));
             }
-            Some(aggregate) if aggregate.len as u64 > input.limit() / SHORTEST_VALUE_BYTES => {
+            Part::Header(aggregate)
+                if aggregate.len as u64 > input.limit() / SHORTEST_VALUE_BYTES =>
+            {
                 return Err(too_long());
             }
-            Some(aggregate) => {
+            Part::Header(aggregate) => {
                 open.push(aggregate);
                 None
             }
@@ -82,6 +81,35 @@ fn read_within(input: &mut impl BufRead, bytes_max: u64) -> io::Result<Reply> {
             return Ok(reply);
         }
     }
+}
+
+/// A decoded token.
+enum Part {
+    Scalar(Reply),
+    Header(OpenAggregate),
+}
+
+impl Part {
+    fn of(token: ReplyToken<'_>) -> Option<Part> {
+        OpenAggregate::of(token).map(Part::Header).or_else(|| scalar(token).map(Part::Scalar))
+    }
+}
+
+/// Reads and decodes the next token. It is copied to `encoded` only if it is not wholly buffered.
+fn read_part(input: &mut Take<impl BufRead>, encoded: &mut Vec<u8>) -> io::Result<Part> {
+    let buffered = match input.fill_buf() {
+        Err(error) if error.kind() == ErrorKind::Interrupted => &[],
+        buffered => buffered?,
+    };
+    if let Ok((token, rest)) = ReplyToken::split(buffered)
+        && let Some(part) = Part::of(token)
+    {
+        let bytes = buffered.len() - rest.len();
+        input.consume(bytes);
+        return Ok(part);
+    }
+    let part = Part::of(read_token(input, encoded)?);
+    part.ok_or_else(|| invalid(format!("not a reply: {}", encoded.escape_ascii())))
 }
 
 /// Reads the next token into `encoded`. Memory is allocated only for bytes that have arrived.
