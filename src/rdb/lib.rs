@@ -53,4 +53,4 @@ pub use reader::{Entry, Key, Reader};
 pub use stream::StreamElement;
 pub use types::Dialect;
 pub use value::Element;
-pub use writer::{write_length, write_limit, write_member_deadline, write_payload, write_value};
+pub use writer::{write_key, write_length, write_limit, write_member_deadline, write_payload};

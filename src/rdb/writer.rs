@@ -11,39 +11,53 @@ use super::value::Element;
 /// Name of the information field that contains Headcount's own state.
 pub(crate) const STATE_FIELD: &[u8] = b"headcount-state";
 
-/// Appends the type and the elements of a value, and returns the lowest RDB version that has the
-/// type. Only [`Kind::TimedHash`] keeps the deadlines of its elements. Types that Headcount lacks
-/// cannot be written.
-pub fn write_value<'v>(
-    kind: Kind,
-    elements: impl Iterator<Item = Element<'v>>,
+/// Opcode of the deadline of the next key, in milliseconds.
+const EXPIRES_MS: u8 = 0xFC;
+
+/// Appends a key with its type and its elements to a file. Only [`Kind::TimedHash`] keeps the
+/// deadlines of its elements. Types that Headcount lacks cannot be written.
+pub fn write_key<'v>(
+    name: &[u8],
+    deadline_ms: Option<u64>,
+    (kind, elements): (Kind, impl Iterator<Item = Element<'v>>),
     out: &mut Vec<u8>,
-) -> u16 {
+) {
+    if let Some(deadline_ms) = deadline_ms {
+        out.push(EXPIRES_MS);
+        out.extend_from_slice(&deadline_ms.to_le_bytes());
+    }
+    out.push(type_and_version(kind).0);
+    write_string(name, out);
+    write_elements(kind, elements, out);
+}
+
+/// Returns the code of a type, and the lowest RDB version that has it.
+fn type_and_version(kind: Kind) -> (u8, u16) {
     match kind {
-        Kind::Stream => {
-            out.push(19);
-            write_stream(elements, out);
-            return 10;
-        }
-        Kind::TimedHash => {
-            out.push(24);
-            write_timed_fields(&elements.collect::<Vec<_>>(), out);
-            return 12;
-        }
-        Kind::String => out.push(0),
-        Kind::List => out.push(1),
-        Kind::Hash => out.push(4),
-        Kind::SortedSet => out.push(5),
-        _ => out.push(2),
+        Kind::String => (0, 9),
+        Kind::List => (1, 9),
+        Kind::Hash => (4, 9),
+        Kind::SortedSet => (5, 9),
+        Kind::Stream => (19, 10),
+        Kind::TimedHash => (24, 12),
+        _ => (2, 9),
+    }
+}
+
+fn write_elements<'v>(kind: Kind, elements: impl Iterator<Item = Element<'v>>, out: &mut Vec<u8>) {
+    match kind {
+        Kind::Stream => return write_stream(elements, out),
+        Kind::TimedHash => return write_timed_fields(&elements.collect::<Vec<_>>(), out),
+        _ => {}
     }
     let start = out.len();
     let count = elements.map(|element| write_element(element, out)).fold(0, |count, ()| count + 1);
     if kind != Kind::String {
-        let mut length = Vec::new();
-        write_length(count, &mut length);
-        out.splice(start..start, length);
+        // The number of elements precedes them.
+        let end = out.len();
+        write_length(count, out);
+        out[start..].rotate_left(end - start);
     }
-    9
 }
 
 fn write_element(element: Element<'_>, out: &mut Vec<u8>) {
@@ -79,7 +93,9 @@ pub fn write_payload<'v>(
     state: Option<&[u8]>,
 ) -> Vec<u8> {
     let mut payload = Vec::with_capacity(state.map_or(0, |state| 2 * state.len()));
-    let version = write_value(kind, elements, &mut payload);
+    let (code, version) = type_and_version(kind);
+    payload.push(code);
+    write_elements(kind, elements, &mut payload);
     if let Some(state) = state {
         write_field(STATE_FIELD, state, &mut payload);
     }

@@ -13,6 +13,7 @@ mod table;
 mod tests;
 mod watchers;
 
+pub use access::ExportedValue;
 pub use access::{
     Aggregation, AnySet, Claimant, ComparisonCursor, Confirmation, Copies, Counted,
     DIRECT_MAX_KEYS, Databases, Difference, Digest, Digester, DirectAccess, DirectKey, EntryIds,

@@ -7,7 +7,7 @@ use crate::shared::payload_checks::check_disk;
 use crate::table::Command;
 use crate::{Args, Call, CommandError, ResolvedRequest, registry};
 use headcount_base::{NodeId, UnixMs, key_slot};
-use headcount_crdt::{Generation, Key};
+use headcount_crdt::{Delta, Generation, Key};
 use headcount_node::Cluster;
 use headcount_replication::{Payload, SlotMap};
 use headcount_resp::Words;
@@ -33,8 +33,8 @@ pub(super) const NEXT: Command = Command {
     ..BEGIN
 };
 
-/// A page ends after this many steps or bytes, because scripts wait while it is read.
-const PAGE_STEPS: usize = 2_048;
+/// A page ends after about this many keys or bytes, because scripts wait while it is read.
+const PAGE_KEYS: usize = 2_048;
 const PAGE_BYTES: usize = 256 << 10;
 
 const NOT_BEGUN: CommandError = CommandError::fixed("ERR BACKUP.NEXT without BACKUP.BEGIN");
@@ -137,56 +137,62 @@ fn next(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         call.reply.null();
         return Ok(());
     }
-    let page = read_page(call, &mut backup)?;
-    if page.iter().any(|key| key.db == FUNCTIONS) && !may_read_libraries(call) {
+    let array = call.reply.begin_deferred_array();
+    let page = write_page(call, &mut backup)?;
+    if page.has_libraries && !may_read_libraries(call) {
         return Err(NO_LIBRARIES);
     }
-    call.reply.array(3 * page.len());
-    for EncodedKey { db, name, payload } in page {
-        call.reply.integer(i64::from(db));
-        call.reply.bulk(&name);
-        call.reply.bulk(&payload);
-    }
+    call.reply.end_deferred(array, 3 * page.keys);
     shared.replace(Some(backup));
     Ok(())
 }
 
-struct EncodedKey {
-    db: u16,
-    name: Vec<u8>,
-    payload: Vec<u8>,
+#[derive(Default)]
+struct WrittenPage {
+    keys: usize,
+    bytes: usize,
+    has_libraries: bool,
 }
 
-fn read_page(
-    call: &Call<'_, '_>,
+/// Replies with the database, the name and the payload of each key of the next page.
+fn write_page(
+    call: &mut Call<'_, '_>,
     backup: &mut OpenBackup,
-) -> Result<Vec<EncodedKey>, CommandError> {
+) -> Result<WrittenPage, CommandError> {
     let OpenBackup { reader, payload, slots, remote_writers } = backup;
     // A token's expiry time is set by the node that has run its command.
     let is_remote = |it: &Generation| {
         it.deadline().at_ms().is_some()
             && remote_writers.contains(&it.deadline().tag().replica.node)
     };
-    let (mut page, mut bytes) = (Vec::new(), 0);
-    for _ in 0..PAGE_STEPS {
+    let has_all_slots = slots.others().is_empty();
+    // Tokens are merged without their origin.
+    let (mut encode, mut encode_token) = (payload.encoder(), Payload::default().encoder());
+    let (mut page, mut read, mut encoded) = (WrittenPage::default(), 0, Vec::new());
+    while read < PAGE_KEYS && page.bytes < PAGE_BYTES && !reader.is_done() {
         let stepped = reader.step(&call.node.keyspace, |db, name, state| {
-            let payload = match db {
-                TOKENS if !once_tokens::is_backed_up(name) => return,
-                TOKENS if state.generations().iter().all(is_remote) => return,
-                // Tokens are merged without their origin.
-                TOKENS => Payload { state, ..Payload::default() }.encode(),
-                _ if db != FUNCTIONS && !slots.contains(key_slot(name)) => return,
-                _ => payload.encode_with(&state),
-            };
-            bytes += name.len() + payload.len();
-            page.push(EncodedKey { db, name: name.to_vec(), payload });
+            if db == TOKENS {
+                let state = state.into_key();
+                if !once_tokens::is_backed_up(name) || state.generations().iter().all(is_remote) {
+                    return true;
+                }
+                encode_token(&Delta::Key(&state), &mut encoded);
+            } else if db == FUNCTIONS || has_all_slots || slots.contains(key_slot(name)) {
+                state.with_delta(|delta| encode(delta, &mut encoded));
+            } else {
+                return true;
+            }
+            call.reply.integer(i64::from(db));
+            call.reply.bulk(name);
+            call.reply.bulk(&encoded);
+            page.keys += 1;
+            page.bytes += name.len() + encoded.len();
+            page.has_libraries |= db == FUNCTIONS;
+            page.bytes < PAGE_BYTES
         });
-        stepped.map_err(|error| {
+        read += stepped.map_err(|error| {
             CommandError::text(format!("ERR a key cannot be read for the backup: {error}"))
         })?;
-        if bytes >= PAGE_BYTES || reader.is_done() {
-            break;
-        }
     }
     Ok(page)
 }

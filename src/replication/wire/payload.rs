@@ -3,9 +3,9 @@
 
 use super::vector::VersionVector;
 use headcount_base::codec::Malformed;
-use headcount_base::{NodeId, Stamp, UnixMs};
-use headcount_crdt::Key;
+use headcount_base::{NodeId, Replica, Stamp, UnixMs};
 use headcount_crdt::wire::{Decoder, Encoder};
+use headcount_crdt::{DecodedState, Delta, Key};
 use thiserror::Error;
 
 const MAGIC: &[u8; 4] = b"HCKY";
@@ -49,11 +49,14 @@ pub enum PayloadError {
 impl Payload {
     /// Encodes the payload.
     pub fn encode(&self) -> Vec<u8> {
-        self.encode_with(&self.state)
+        let mut bytes = Vec::new();
+        self.encoder()(&Delta::Key(&self.state), &mut bytes);
+        bytes
     }
 
-    /// Encodes a payload of another state that has the same time and origin.
-    pub fn encode_with(&self, state: &Key) -> Vec<u8> {
+    /// Returns a function that encodes the payload of another whole state with the same time and
+    /// origin, and replaces the contents of a buffer by it. The origin is encoded only once.
+    pub fn encoder(&self) -> impl FnMut(&Delta<'_>, &mut Vec<u8>) + use<> {
         let mut encoder = Encoder::new(Stamp::at(self.read_ms));
         for batch_logs in [&self.origin.holds, &self.origin.may] {
             encoder.varint(batch_logs.iter().count() as u64);
@@ -67,12 +70,18 @@ impl Payload {
             encoder.varint(u64::from(node.get()));
             encoder.varint(*incarnation);
         }
-        encoder.key(state);
-        let mut bytes = [&MAGIC[..], &[VERSION]].concat();
-        bytes.extend(encoder.finish());
-        let checksum = crc32c::crc32c(&bytes);
-        bytes.extend(checksum.to_le_bytes());
-        bytes
+        let origin_end = encoder.checkpoint();
+        move |state, bytes| {
+            encoder.roll_back(&origin_end);
+            encoder.delta(state);
+            bytes.clear();
+            bytes.reserve(MAGIC.len() + 1 + encoder.len() + CHECKSUM_BYTES);
+            bytes.extend_from_slice(MAGIC);
+            bytes.push(VERSION);
+            bytes.extend_from_slice(encoder.as_bytes());
+            let checksum = crc32c::crc32c(bytes);
+            bytes.extend_from_slice(&checksum.to_le_bytes());
+        }
     }
 
     /// Decodes what [`Payload::encode`] has encoded.
@@ -80,40 +89,61 @@ impl Payload {
     /// # Errors
     /// The bytes are damaged, or this version cannot read them.
     pub fn decode(bytes: &[u8]) -> Result<Payload, PayloadError> {
-        let (checked, checksum) =
-            bytes.split_last_chunk::<CHECKSUM_BYTES>().ok_or(PayloadError::NotOurs)?;
-        let after_magic = checked.strip_prefix(MAGIC).ok_or(PayloadError::NotOurs)?;
-        if crc32c::crc32c(checked) != u32::from_le_bytes(*checksum) {
-            return Err(PayloadError::NotOurs);
-        }
-        match after_magic {
-            [VERSION, body @ ..] => Ok(Payload::read(body)?),
-            [version, ..] if *version > VERSION => Err(PayloadError::Newer { version: *version }),
-            _ => Err(PayloadError::NotOurs),
-        }
+        let mut decoder = open(bytes)?;
+        let (holds, may) = (read_vector(&mut decoder)?, read_vector(&mut decoder)?);
+        let met = (0..decoder.varint()?).map(|_| read_member(&mut decoder));
+        let origin = PayloadOrigin { holds, may, met: met.collect::<Result<_, _>>()? };
+        let state = decoder.key()?;
+        Ok(Payload { read_ms: close(&decoder)?, origin, state })
     }
 
-    fn read(body: &[u8]) -> Result<Payload, Malformed> {
-        let mut decoder = Decoder::new(body)?;
-        let read_ms = decoder.base_ms();
-        let (holds, may) = (read_vector(&mut decoder)?, read_vector(&mut decoder)?);
-        let mut met = Vec::new();
-        for _ in 0..decoder.varint()? {
-            let node = u32::try_from(decoder.varint()?).map_err(|_| Malformed("a node id"))?;
-            met.push((NodeId::new(node), decoder.varint()?));
+    /// Decodes only the time and the state, and builds no [`Key`] for the common shapes.
+    ///
+    /// # Errors
+    /// The bytes are damaged, or this version cannot read them.
+    pub fn decode_state(bytes: &[u8]) -> Result<(UnixMs, DecodedState<'_>), PayloadError> {
+        let mut decoder = open(bytes)?;
+        for _vector in 0..2 {
+            (0..decoder.varint()?).try_for_each(|_| read_batch(&mut decoder).map(drop))?;
         }
-        let state = decoder.key()?;
-        match decoder.is_empty() {
-            true => Ok(Payload {
-                read_ms: UnixMs::new(read_ms),
-                origin: PayloadOrigin { holds, may, met },
-                state,
-            }),
-            false => Err(Malformed("bytes after the key")),
-        }
+        (0..decoder.varint()?).try_for_each(|_| read_member(&mut decoder).map(drop))?;
+        let state = decoder.state()?;
+        Ok((close(&decoder)?, state))
+    }
+}
+
+/// Verifies the checksum and the version, and returns a decoder of what they enclose.
+fn open(bytes: &[u8]) -> Result<Decoder<'_>, PayloadError> {
+    let (checked, checksum) =
+        bytes.split_last_chunk::<CHECKSUM_BYTES>().ok_or(PayloadError::NotOurs)?;
+    let after_magic = checked.strip_prefix(MAGIC).ok_or(PayloadError::NotOurs)?;
+    if crc32c::crc32c(checked) != u32::from_le_bytes(*checksum) {
+        return Err(PayloadError::NotOurs);
+    }
+    match after_magic {
+        [VERSION, body @ ..] => Ok(Decoder::new(body)?),
+        [version, ..] if *version > VERSION => Err(PayloadError::Newer { version: *version }),
+        _ => Err(PayloadError::NotOurs),
+    }
+}
+
+/// Verifies that nothing follows the state, and returns the time at which it was read.
+fn close(decoder: &Decoder<'_>) -> Result<UnixMs, Malformed> {
+    match decoder.is_empty() {
+        true => Ok(UnixMs::new(decoder.base_ms())),
+        false => Err(Malformed("bytes after the key")),
     }
 }
 
 fn read_vector(decoder: &mut Decoder<'_>) -> Result<VersionVector, Malformed> {
-    (0..decoder.varint()?).map(|_| Ok((decoder.replica()?, decoder.varint()?))).collect()
+    (0..decoder.varint()?).map(|_| read_batch(decoder)).collect()
+}
+
+fn read_batch(decoder: &mut Decoder<'_>) -> Result<(Replica, u64), Malformed> {
+    Ok((decoder.replica()?, decoder.varint()?))
+}
+
+fn read_member(decoder: &mut Decoder<'_>) -> Result<(NodeId, u64), Malformed> {
+    let node = u32::try_from(decoder.varint()?).map_err(|_| Malformed("a node id"))?;
+    Ok((NodeId::new(node), decoder.varint()?))
 }

@@ -230,7 +230,7 @@ impl Value {
     }
 
     /// Copies the value of an entry whose expired data has been purged.
-    fn of_entry(entry: &Entry, me: Replica, now_ms: u64) -> Option<Value> {
+    pub(super) fn of_entry(entry: &Entry, me: Replica, now_ms: u64) -> Option<Value> {
         if let Ok(string) = entry.string(now_ms) {
             return string.map(|string| Value::Text(string.to_vec()));
         }

@@ -1,11 +1,13 @@
 //! Reads all keys as they were at one moment, while commands change them. `table/moments.rs`
 //! explains how.
 
-use crate::table::{Keyspace, Moment, db_of};
+use crate::table::{Keyspace, Moment, MomentState, StateSource, db_of};
 use headcount_base::codec::Malformed;
-use headcount_crdt::Key;
 use std::cmp::Reverse;
 use std::sync::Arc;
+
+/// Maximum number of keys that are read under one lock.
+const AT_ONCE: usize = 64;
 
 /// Why a backup cannot begin now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,31 +54,39 @@ impl BackupReader {
         self.locks.is_empty()
     }
 
-    /// Takes one step, which passes the database, name and state of at most one key to `take`.
-    /// Copies come first, because they take memory. The caller blocks scripts, and holds no key.
+    /// Takes one step, which passes the database, name and state of a few keys to `take`, until
+    /// that returns false. `take` must not block, because the key's shard may be locked. Copies come
+    /// first, because they take memory. The caller blocks scripts, and holds no key.
+    ///
+    /// Returns the work of the step as a number of keys, which is at least 1.
     ///
     /// # Errors
     /// A copy cannot be decoded, so the backup would lack a key.
     pub fn step(
         &mut self,
         keyspace: &Keyspace,
-        take: impl FnOnce(u16, &[u8], Key),
-    ) -> Result<(), Malformed> {
-        let Some(&lock) = self.locks.last() else { return Ok(()) };
-        let db = db_of(lock);
-        let mut read = self.moment.take_copy(db)?;
-        if read.is_none() {
+        mut take: impl FnMut(u16, &[u8], MomentState<'_>) -> bool,
+    ) -> Result<usize, Malformed> {
+        let Some(&lock) = self.locks.last() else { return Ok(1) };
+        let (db, moment) = (db_of(lock), &self.moment);
+        let (mut copy, mut count) = (moment.take_copy(db)?, 1);
+        if copy.is_none() {
             let mut shard = keyspace.shard(lock).write();
-            match shard.read_unread(&self.moment) {
-                Some(unread) => read = unread,
-                // The shard may have made its last copy just before it was locked.
-                None if self.moment.has_copies(db) => {}
-                None => _ = self.locks.pop(),
+            count = shard.read_unread(moment, AT_ONCE, |name, source| match source {
+                StateSource::Key(key) => {
+                    copy = Some((name.clone(), key));
+                    false
+                }
+                entry => take(db, name, moment.state(entry)),
+            });
+            // The shard may have made its last copy just before it was locked.
+            if count == 0 && !moment.has_copies(db) {
+                self.locks.pop();
             }
         }
-        if let Some((name, state)) = read {
-            take(db, &name, state);
+        if let Some((name, key)) = copy {
+            take(db, &name, moment.state(StateSource::Key(key)));
         }
-        Ok(())
+        Ok(count.max(1))
     }
 }

@@ -64,7 +64,7 @@ pub use listed_keys::{CHUNK_KEYS, ListedKey};
 pub use lookahead::Lookahead;
 pub(crate) use mark::Dirty;
 pub use memory_use::{CountedMemory, MemoryUse};
-pub(crate) use moments::Moment;
+pub(crate) use moments::{Moment, MomentState, StateSource};
 pub(crate) use once::{
     Count, Digest, Fact, PAGE_BYTES, Page, PageId, PagedCount, PagedToken, Part, Run, digest_of,
     has_room_for_short_period, user_id,

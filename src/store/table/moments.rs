@@ -12,12 +12,13 @@
 //! that copy, and a flush waits for the copies of all unread keys.
 
 use super::shard::Shard;
+use crate::forms::Entry;
 use crate::key::KeyRef;
 use headcount_base::codec::Malformed;
 use headcount_base::hash::hash_name;
 use headcount_base::{Name, Replica, Stamp};
 use headcount_crdt::wire::{Decoder, Encoder};
-use headcount_crdt::{Key, Tombstones};
+use headcount_crdt::{Delta, Key, Tombstones};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicU64;
@@ -28,6 +29,47 @@ use std::sync::{Arc, Weak};
 const MOMENTS_MAX: usize = 4;
 /// Memory that a copy takes besides its bytes: its place in a list, and the allocator's rounding.
 const COPY_BYTES: u64 = 32;
+/// A collection with more members is copied, so that its shard is not locked while it is encoded.
+const BORROWED_MEMBERS_MAX: usize = 512;
+
+/// The state that a key had at the moment of a backup, as peers would get it.
+pub struct MomentState<'a> {
+    pub(crate) source: StateSource<'a>,
+    /// The replica id that an entry leaves out.
+    pub(crate) me: Replica,
+    pub(crate) now_ms: u64,
+}
+
+pub(crate) enum StateSource<'a> {
+    /// A small entry in a compact form, of which nothing has expired.
+    Entry(&'a Entry),
+    Key(Box<Key>),
+}
+
+impl MomentState<'_> {
+    /// Passes the state to `sink`, in the form that is cheapest to encode.
+    pub fn with_delta(&self, sink: impl FnOnce(&Delta<'_>)) {
+        match &self.source {
+            StateSource::Entry(entry) => {
+                if let Some(plain) = entry.plain(self.me) {
+                    sink(&Delta::Plain(plain));
+                } else if let Some(count) = entry.count(self.me) {
+                    sink(&Delta::Count(&count));
+                } else {
+                    sink(&Delta::Key(&entry.to_key(self.me)));
+                }
+            }
+            StateSource::Key(key) => sink(&Delta::Key(key)),
+        }
+    }
+
+    pub fn into_key(self) -> Key {
+        match self.source {
+            StateSource::Entry(entry) => entry.to_key(self.me),
+            StateSource::Key(key) => *key,
+        }
+    }
+}
 
 /// The moments of all backups that are being read.
 #[derive(Debug, Default)]
@@ -64,25 +106,34 @@ pub(crate) struct Moment {
 }
 
 impl Moment {
-    /// Returns the name of an unread entry and its state as peers would get it, or `None` if
-    /// clients did not see the key.
-    fn read(&self, shard: &Shard, position: usize) -> Option<(Name, Key)> {
+    pub(crate) fn state<'a>(&self, source: StateSource<'a>) -> MomentState<'a> {
+        MomentState { source, me: self.me, now_ms: self.now_ms }
+    }
+
+    /// Returns the name and the state of an unread entry, or `None` if clients did not see the key.
+    fn read<'s>(&self, shard: &'s Shard, position: usize) -> Option<(&'s Name, StateSource<'s>)> {
         let entry = shard.at(position)?;
         entry.seen(self.me, self.now_ms)?;
+        let is_small =
+            entry.state.members().is_none_or(|it| it.known_len() <= BORROWED_MEMBERS_MAX);
+        let is_unexpired = entry.first_expiry_ms() > self.now_ms && !entry.has_superseded();
+        if is_small && is_unexpired && entry.is_compact() {
+            return Some((&entry.name, StateSource::Entry(entry)));
+        }
         let stable = shard.stable_deadlines_of(hash_name(&entry.name), self.me);
         let mut state = entry.to_full_key(self.me);
         state.drop_generations(|it| it.is_past(self.now_ms) && it.deadline().is_among(&stable));
         if entry.first_expiry_ms() <= self.now_ms {
             state.purge_expired(self.now_ms, Tombstones::KEEP);
         }
-        Some((entry.name.clone(), state))
+        Some((&entry.name, StateSource::Key(Box::new(state))))
     }
 
     /// Keeps a copy in its encoded form, which is several times smaller.
-    fn keep_copy(&self, db: u16, name: &[u8], state: &Key) {
+    fn keep_copy(&self, db: u16, name: &[u8], source: StateSource<'_>) {
         let mut out = Encoder::new(Stamp::at_ms(self.now_ms));
         out.bytes(name);
-        out.key(state);
+        self.state(source).with_delta(|delta| out.delta(delta));
         let copy = out.finish().into_boxed_slice();
         self.copied_bytes.fetch_add(bytes_of(&copy), Relaxed);
         self.copies.lock().entry(db).or_default().push(copy);
@@ -93,11 +144,11 @@ impl Moment {
     }
 
     /// Takes out a copy of a key of this database, if there is one.
-    pub(crate) fn take_copy(&self, db: u16) -> Result<Option<(Name, Key)>, Malformed> {
+    pub(crate) fn take_copy(&self, db: u16) -> Result<Option<(Name, Box<Key>)>, Malformed> {
         let Some(copy) = self.copies.lock().get_mut(&db).and_then(pop) else { return Ok(None) };
         self.copied_bytes.fetch_sub(bytes_of(&copy), Relaxed);
         let mut from = Decoder::new(&copy)?;
-        Ok(Some((Name::from_slice(from.bytes()?), from.key()?)))
+        Ok(Some((Name::from_slice(from.bytes()?), Box::new(from.key()?))))
     }
 }
 
@@ -159,9 +210,9 @@ impl Unread {
     fn copy(&mut self, shard: &Shard, position: usize) {
         if self.take(position)
             && let Some(moment) = self.moment.upgrade()
-            && let Some((name, state)) = moment.read(shard, position)
+            && let Some((name, source)) = moment.read(shard, position)
         {
-            moment.keep_copy(self.db, &name, &state);
+            moment.keep_copy(self.db, name, source);
         }
     }
 
@@ -204,19 +255,24 @@ impl Shard {
         position.is_some_and(|position| all.0.iter().any(|unread| unread.contains(position)))
     }
 
-    /// Reads an unread entry for the backup of a moment. Returns `None` if there is none, and
-    /// `Some(None)` if clients did not see its key.
-    pub(crate) fn read_unread(&mut self, moment: &Arc<Moment>) -> Option<Option<(Name, Key)>> {
-        let mut read = None;
+    /// Passes up to `max` unread entries of a moment to `take`, as long as that returns true.
+    /// Returns their number, which includes those whose keys clients did not see.
+    pub(crate) fn read_unread(
+        &mut self,
+        moment: &Arc<Moment>,
+        max: usize,
+        mut take: impl FnMut(&Name, StateSource<'_>) -> bool,
+    ) -> usize {
+        let mut count = 0;
         self.edit_unread(|shard, unread| {
-            if unread.moment.as_ptr() == Arc::as_ptr(moment)
-                && let Some(position) = unread.last()
-            {
+            let mut goes_on = unread.moment.as_ptr() == Arc::as_ptr(moment);
+            while let Some(position) = unread.last().filter(|_| goes_on && count < max) {
                 unread.take(position);
-                read = Some(moment.read(shard, position));
+                count += 1;
+                goes_on = moment.read(shard, position).is_none_or(|(name, it)| take(name, it));
             }
         });
-        read
+        count
     }
 
     /// Copies the entry at a position for each backup that has not read it.

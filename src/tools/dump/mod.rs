@@ -40,7 +40,7 @@ pub fn dump(options: &DumpOptions) -> Result<(), BackupError> {
     }
     let (begun, mut progress) = (Instant::now(), ProgressMeter::begin(0));
     let add = |db, name: &[u8], payload: &[u8]| {
-        progress.show(output.dumped.bytes, output.dumped.contents.keys);
+        progress.show(output.dumped.bytes, || output.dumped.contents.keys);
         output.add(BackupKey { db, name, payload })
     };
     let result = match own_group {

@@ -7,12 +7,10 @@ use super::ExportError;
 use super::keys::Export;
 use crate::remote::{MOMENT_PAUSE, MOMENT_TIMEOUT, libraries};
 use crate::transfer::{is_own_rdb, remove_files, write_atomically};
-use headcount_base::{Name, UnixMs};
 use headcount_command::LocalClient;
 use headcount_node::Node;
 use headcount_node::clock::unix_ms;
-use headcount_replication::Payload;
-use headcount_store::{BackupReader, is_hidden};
+use headcount_store::{BackupReader, ExportedValue, is_hidden};
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::Path;
@@ -61,22 +59,24 @@ fn keep_file_of_redis(path: &Path) -> io::Result<()> {
 fn write_rdb(node: &Arc<Node>, out: impl Write, field_deadlines: bool) -> Result<(), ExportError> {
     let keyspace = &node.keyspace;
     let libraries = libraries(&mut LocalClient::running(node.clone()))?;
-    let mut export = Export::begin(out, &libraries, field_deadlines)?;
-    let (mut reader, read_ms) = begin_moment(node)?;
+    let mut export = Export::begin(out, &libraries, field_deadlines);
+    let mut reader = begin_moment(node)?;
     while !reader.is_done() {
         if node.shutdown.requested().is_some() {
             return Err(io::Error::other("the server is shutting down").into());
         }
-        let mut read = None;
         let no_script = keyspace.locks.block_scripts();
         let stepped = reader.step(keyspace, |db, name, state| {
-            read = (!is_hidden(db)).then(|| (db, Name::from_slice(name), state));
+            if !is_hidden(db)
+                && let Some(value) = ExportedValue::of_moment(name, state)
+            {
+                export.key(db, name, value);
+            }
+            !export.writer.is_full()
         });
         drop(no_script);
         stepped.map_err(io::Error::other)?;
-        if let Some((db, name, state)) = read {
-            export.key(db, &name, Payload { read_ms, state, ..Payload::default() })?;
-        }
+        export.writer.flush_if_full()?;
         if export.ignored.field_deadlines > 0 {
             return Err(ExportError::WouldLose(String::new()));
         }
@@ -84,15 +84,14 @@ fn write_rdb(node: &Arc<Node>, out: impl Write, field_deadlines: bool) -> Result
     Ok(export.writer.finish()?)
 }
 
-/// Fixes the moment that the file shows, and returns its time.
-fn begin_moment(node: &Node) -> io::Result<(BackupReader, UnixMs)> {
+/// Fixes the moment that the file shows.
+fn begin_moment(node: &Node) -> io::Result<BackupReader> {
     let begun = Instant::now();
     while begun.elapsed() < MOMENT_TIMEOUT {
         let no_script = node.keyspace.locks.block_scripts();
         let no_merge = node.engine().map(|cluster| cluster.engine.lock());
-        let now_ms = unix_ms();
-        if let Ok(reader) = BackupReader::begin(&node.keyspace, now_ms) {
-            return Ok((reader, UnixMs::new(now_ms)));
+        if let Ok(reader) = BackupReader::begin(&node.keyspace, unix_ms()) {
+            return Ok(reader);
         }
         drop((no_merge, no_script));
         std::thread::sleep(MOMENT_PAUSE);

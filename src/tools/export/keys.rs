@@ -2,10 +2,11 @@
 
 use super::rdb_writer::{RdbVersion, RdbWriter};
 use crate::transfer::is_checkpoint;
-use headcount_rdb::{Kind, write_limit, write_member_deadline, write_value};
+use headcount_base::UnixMs;
+use headcount_rdb::{Kind, write_key, write_limit, write_member_deadline};
 use headcount_replication::Payload;
-use headcount_store::{Kind as StoredKind, Value};
-use std::io::{self, Write};
+use headcount_store::{ExportedValue, Kind as StoredKind, Value};
+use std::io::Write;
 
 /// What the file has only in information fields, which `headcount import` reads and Redis ignores.
 #[derive(Default)]
@@ -28,37 +29,36 @@ pub(super) struct Export<W> {
 
 impl<W: Write> Export<W> {
     /// Writes the header and the function libraries.
-    pub(super) fn begin(
-        out: W,
-        libraries: &[Vec<u8>],
-        field_deadlines: bool,
-    ) -> io::Result<Export<W>> {
+    pub(super) fn begin(out: W, libraries: &[Vec<u8>], field_deadlines: bool) -> Export<W> {
         let version = match (field_deadlines, libraries.is_empty()) {
             (true, _) => RdbVersion::WithFieldDeadlines,
             (false, false) => RdbVersion::WithFunctionsOrStreams,
             (false, true) => RdbVersion::Plain,
         };
-        let mut writer = RdbWriter::begin(out, version)?;
-        libraries.iter().try_for_each(|code| writer.library(code))?;
-        Ok(Export { writer, version, keys: 0, ignored: Ignored::default(), selected: None })
+        let mut writer = RdbWriter::begin(out, version);
+        libraries.iter().for_each(|code| writer.library(code));
+        Export { writer, version, keys: 0, ignored: Ignored::default(), selected: None }
     }
 
-    pub(super) fn key(&mut self, db: u16, name: &[u8], payload: Payload) -> io::Result<()> {
+    /// Adds a key to the writer's buffer.
+    pub(super) fn key(&mut self, db: u16, name: &[u8], exported: ExportedValue) {
         if is_checkpoint(name) {
-            return Ok(());
+            return;
         }
         if self.selected.replace(db) != Some(db) {
-            self.writer.select(db.into())?;
+            self.writer.select(db.into());
         }
-        let (read_ms, mut fields) = (payload.read_ms.get(), Vec::new());
-        let deadline_ms = payload.state.deadline_ms(read_ms);
-        if payload.state.kind(read_ms) == Some(StoredKind::Limit) {
-            self.ignored.limits += 1;
-            write_limit(name, deadline_ms, &payload.encode(), &mut fields);
-            return self.writer.write(&fields);
+        let (ExportedValue { value, deadline_ms, read_ms }, mut fields) = (exported, Vec::new());
+        if let Value::Members(state) = value {
+            if state.kind(read_ms) == Some(StoredKind::Limit) {
+                self.ignored.limits += 1;
+                let (read_ms, state) = (UnixMs::new(read_ms), *state);
+                let payload = Payload { read_ms, state, ..Payload::default() };
+                write_limit(name, deadline_ms, &payload.encode(), &mut self.writer.buffer);
+            }
+            return;
         }
-        let Some(value) = Value::of_state(name, payload.state, read_ms) else { return Ok(()) };
-        let Some(mut kind) = value.rdb_kind() else { return Ok(()) };
+        let Some(mut kind) = value.rdb_kind() else { return };
         for (member, at_ms) in value.rdb_elements().filter_map(|it| Some((it, it.deadline_ms()?))) {
             match kind {
                 Kind::Hash if self.version == RdbVersion::WithFieldDeadlines => {
@@ -73,10 +73,8 @@ impl<W: Write> Export<W> {
         if kind == Kind::Stream && self.version == RdbVersion::Plain {
             self.version = RdbVersion::WithFunctionsOrStreams;
         }
-        let mut encoded = Vec::new();
-        write_value(kind, value.rdb_elements(), &mut encoded);
         self.keys += 1;
-        self.writer.key(name, deadline_ms, &encoded)?;
-        self.writer.write(&fields)
+        write_key(name, deadline_ms, (kind, value.rdb_elements()), &mut self.writer.buffer);
+        self.writer.buffer.extend_from_slice(&fields);
     }
 }

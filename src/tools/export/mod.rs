@@ -10,11 +10,12 @@ use crate::cli::ExportOptions;
 use crate::remote::{
     self, ProgressMeter, RemoteError, config_value, grouped, libraries, read_moments, shown,
 };
-use crate::transfer::decode_dump;
-use headcount_store::is_hidden;
+use crate::transfer::unreadable_values;
+use headcount_replication::Payload;
+use headcount_store::{ExportedValue, is_hidden};
 use keys::{Export, Ignored};
 use rdb_writer::RdbVersion;
-use std::io::{self, BufWriter, IsTerminal, Write};
+use std::io::{self, IsTerminal, Write};
 
 /// Why a server cannot be exported. The text is shown to the user.
 #[derive(Debug, thiserror::Error)]
@@ -50,20 +51,23 @@ pub fn export(options: &ExportOptions) -> Result<(), ExportError> {
     let mut first = remote::connect(&options.login).and_then(remote::check_release)?;
     let linearizable = config_value(&mut first, "linearizable-prefix")?.unwrap_or_default();
     let libraries = libraries(&mut first)?;
-    let out = BufWriter::with_capacity(1 << 20, io::stdout().lock());
-    let mut export = Export::begin(out, &libraries, options.field_deadlines)?;
+    let mut export = Export::begin(io::stdout().lock(), &libraries, options.field_deadlines);
     let mut progress = ProgressMeter::begin(0);
     let written = read_moments(first, &options.login, |db, name, payload| {
-        progress.show(export.writer.bytes(), export.keys);
-        match u16::try_from(db).ok().filter(|db| !is_hidden(*db)) {
-            Some(db) => Ok::<(), ExportError>(export.key(db, name, decode_dump(payload)?)?),
-            None => Ok(()),
+        progress.show(export.writer.written_bytes(), || export.keys);
+        if let Some(db) = u16::try_from(db).ok().filter(|db| !is_hidden(*db)) {
+            let (read_ms, state) = Payload::decode_state(payload).map_err(unreadable_values)?;
+            if let Some(value) = ExportedValue::of_decoded(name, state, read_ms.get()) {
+                export.key(db, name, value);
+            }
         }
+        Ok::<(), ExportError>(export.writer.flush_if_full()?)
     });
     progress.end();
     written?;
     let losses = losses(&export.ignored, &linearizable);
     if !losses.is_empty() && !options.accept_loss {
+        export.writer.flush()?;
         return Err(ExportError::WouldLose(losses));
     }
     let summary = summary(&export, libraries.len() as u64);

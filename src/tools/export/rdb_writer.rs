@@ -7,9 +7,11 @@ use std::io::{self, Write};
 static CHECKSUM: Crc<u64, Table<16>> = Crc::<u64, Table<16>>::new(&CRC_64_REDIS);
 
 const LIBRARY: u8 = 0xF5;
-const EXPIRES_MS: u8 = 0xFC;
 const SELECT: u8 = 0xFE;
 const END: u8 = 0xFF;
+
+/// Size of the buffered entries from which they are written.
+const FULL_BYTES: usize = 256 << 10;
 
 /// The version of a file. Redis refuses files that are newer than itself, so a file has the oldest
 /// one that suffices for its content.
@@ -23,70 +25,60 @@ pub(crate) enum RdbVersion {
     WithFieldDeadlines = 12,
 }
 
+/// Entries are added to a buffer, which never blocks. The caller has to flush it in between.
 pub(crate) struct RdbWriter<W> {
     out: W,
+    /// The encoded entries that have not been written.
+    pub(crate) buffer: Vec<u8>,
+    /// The checksum and the length of what has been written.
     digest: Digest<'static, u64, Table<16>>,
-    bytes: u64,
+    written_bytes: u64,
 }
 
 impl<W: Write> RdbWriter<W> {
-    pub(crate) fn begin(out: W, version: RdbVersion) -> io::Result<RdbWriter<W>> {
-        let mut writer = RdbWriter { out, digest: CHECKSUM.digest(), bytes: 0 };
-        writer.write(format!("REDIS{:04}", version as u8).as_bytes())?;
-        Ok(writer)
+    pub(crate) fn begin(out: W, version: RdbVersion) -> RdbWriter<W> {
+        let buffer = format!("REDIS{:04}", version as u8).into_bytes();
+        RdbWriter { out, buffer, digest: CHECKSUM.digest(), written_bytes: 0 }
     }
 
-    pub(crate) fn bytes(&self) -> u64 {
-        self.bytes
+    pub(crate) fn written_bytes(&self) -> u64 {
+        self.written_bytes
     }
 
-    /// Writes the source code of a function library.
-    pub(crate) fn library(&mut self, code: &[u8]) -> io::Result<()> {
-        self.head(LIBRARY, code.len())?;
-        self.write(code)
+    /// Adds the source code of a function library.
+    pub(crate) fn library(&mut self, code: &[u8]) {
+        self.buffer.push(LIBRARY);
+        write_length(code.len() as u64, &mut self.buffer);
+        self.buffer.extend_from_slice(code);
     }
 
-    pub(crate) fn select(&mut self, db: u64) -> io::Result<()> {
-        let mut entry = vec![SELECT];
-        write_length(db, &mut entry);
-        self.write(&entry)
+    pub(crate) fn select(&mut self, db: u64) {
+        self.buffer.push(SELECT);
+        write_length(db, &mut self.buffer);
     }
 
-    /// Writes a key. `value` is encoded as in a payload: the type and then the value.
-    pub(crate) fn key(
-        &mut self,
-        name: &[u8],
-        deadline_ms: Option<u64>,
-        value: &[u8],
-    ) -> io::Result<()> {
-        let Some((of, value)) = value.split_first() else { return Ok(()) };
-        if let Some(deadline_ms) = deadline_ms {
-            self.write(&[EXPIRES_MS])?;
-            self.write(&deadline_ms.to_le_bytes())?;
-        }
-        self.head(*of, name.len())?;
-        self.write(name)?;
-        self.write(value)
+    pub(crate) fn is_full(&self) -> bool {
+        self.buffer.len() >= FULL_BYTES
+    }
+
+    pub(crate) fn flush_if_full(&mut self) -> io::Result<()> {
+        if self.is_full() { self.flush() } else { Ok(()) }
     }
 
     pub(crate) fn finish(mut self) -> io::Result<()> {
-        self.write(&[END])?;
-        let checksum = self.digest.finalize();
-        self.out.write_all(&checksum.to_le_bytes())?;
+        self.buffer.push(END);
+        self.flush()?;
+        self.out.write_all(&self.digest.finalize().to_le_bytes())?;
         self.out.flush()
     }
 
-    /// Writes an opcode or type, and the length of the text that follows.
-    fn head(&mut self, code: u8, length: usize) -> io::Result<()> {
-        let mut head = vec![code];
-        write_length(length as u64, &mut head);
-        self.write(&head)
-    }
-
-    /// Writes entries that are encoded already.
-    pub(crate) fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
-        self.digest.update(bytes);
-        self.bytes += bytes.len() as u64;
-        self.out.write_all(bytes)
+    pub(crate) fn flush(&mut self) -> io::Result<()> {
+        self.digest.update(&self.buffer);
+        self.written_bytes += self.buffer.len() as u64;
+        self.out.write_all(&self.buffer)?;
+        self.buffer.clear();
+        // A very large key does not keep its room.
+        self.buffer.shrink_to(2 * FULL_BYTES);
+        Ok(())
     }
 }

@@ -119,7 +119,7 @@ impl<'a> AofReplay<'a> {
                 begun_at = log.begins_at();
             }
             self.command(Words::new(log.words()), log.begins_at());
-            self.progress.show(log.offset(), 0);
+            self.progress.show(log.offset(), || 0);
         };
         let offset = match self.transaction.take() {
             Some(_) => begun_at,

@@ -173,8 +173,7 @@ impl RdbImport<'_, '_> {
     }
 
     fn show_progress(&mut self) {
-        let keys = self.writer.summary().keys();
-        self.progress.show(self.reader.offset(), keys);
+        self.progress.show(self.reader.offset(), || self.writer.summary().keys());
     }
 }
 

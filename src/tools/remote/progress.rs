@@ -56,8 +56,8 @@ impl ProgressMeter {
         self.before + offset
     }
 
-    /// Shows the progress, unless that happened only recently.
-    pub(crate) fn show(&mut self, offset: u64, keys: u64) {
+    /// Shows the progress, unless that happened only recently. `keys` counts the keys so far.
+    pub(crate) fn show(&mut self, offset: u64, keys: impl FnOnce() -> u64) {
         let offset = self.total(offset);
         if offset < self.next_offset {
             return;
@@ -68,7 +68,7 @@ impl ProgressMeter {
             return;
         }
         self.shown = Some(Instant::now());
-        let line = line(offset, self.file_bytes, keys, self.begun.elapsed());
+        let line = line(offset, self.file_bytes, keys(), self.begun.elapsed());
         // Write errors are ignored, because the summary repeats everything that matters.
         if self.is_logged {
             tracing::info!("{line}");

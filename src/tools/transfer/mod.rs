@@ -20,7 +20,7 @@ pub(crate) use stream_commands::{reference_command, return_command, stream_comma
 pub(crate) use value_encoder::{
     ExpiryCommands, KeyCommand, MEMBERS_MAX, ValueChunk, ValueEncoder, push_arguments,
 };
-pub(crate) use value_reader::{decode_dump, read_command, value_of_reply};
+pub(crate) use value_reader::{decode_dump, read_command, unreadable_values, value_of_reply};
 
 /// Prefix of the keys in which `headcount follow` stores its checkpoints.
 pub(crate) const CHECKPOINT_PREFIX: &str = "headcount:follow:";

@@ -3,7 +3,7 @@
 use crate::remote::{RemoteError, bulk_strings};
 use headcount_client::Reply;
 use headcount_rdb::{read_payload, state_in};
-use headcount_replication::Payload;
+use headcount_replication::{Payload, PayloadError};
 use headcount_store::Value;
 
 /// Returns the command that reads a key for which TYPE has returned `kind`. Of other types it only
@@ -49,10 +49,13 @@ pub(crate) fn value_of_reply(kind: &str, reply: Reply) -> Result<Value, Reply> {
 /// Decodes the state in Headcount's reply to DUMP, which has the expiry times of members.
 pub(crate) fn decode_dump(dump: &[u8]) -> Result<Payload, RemoteError> {
     // A type that Redis lacks has only its state.
-    Payload::decode(state_in(dump).as_deref().unwrap_or(dump)).map_err(|_| {
-        let reason = "its values cannot be read. Use the program of the server's release";
-        RemoteError::Refused(reason.to_owned())
-    })
+    Payload::decode(state_in(dump).as_deref().unwrap_or(dump)).map_err(unreadable_values)
+}
+
+/// Returns the error for a server whose payloads cannot be decoded.
+pub(crate) fn unreadable_values(_: PayloadError) -> RemoteError {
+    let reason = "its values cannot be read. Use the program of the server's release";
+    RemoteError::Refused(reason.to_owned())
 }
 
 fn pairs(items: Vec<Reply>) -> impl Iterator<Item = (Vec<u8>, Vec<u8>)> {
