@@ -196,7 +196,7 @@ impl<'o> TransactionWriter<'o> {
                 batch.push(own("SELECT"), &[b"SELECT", edit.db.to_string().as_bytes()]);
             }
             let queued = QueuedCommand { label: edit.label, edit: Some(at) };
-            push_aged(&mut batch, queued, &words, waited_ms);
+            push_aged(&mut batch, queued, &words.all(), waited_ms);
         }
         batch.push(own("SELECT"), &[b"SELECT", b"0"]);
         if let Some(checkpoint) = checkpoint {

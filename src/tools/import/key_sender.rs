@@ -5,12 +5,14 @@ use super::error::ImportError;
 use super::summary::ImportSummary;
 use crate::cli::ExistingKeys;
 use crate::remote::{
-    CommandBatch, CommandRunner, Pipeline, ask, ask_each, is_lasting, receive, shown, unexpected,
+    CommandBatch, CommandRunner, CommandWords, Pipeline, ask, ask_each, existence, is_lasting,
+    receive, shown, unexpected,
 };
 use crate::transfer::KeyCommand;
 use headcount_client::Reply;
 use headcount_rdb::Kind;
 use headcount_resp::KnownError;
+use smallvec::SmallVec;
 use std::mem;
 
 /// Maximum number of strings that one MSET writes.
@@ -29,7 +31,7 @@ struct CommandRole {
     is_first: bool,
     is_last: bool,
     /// The command to send if this one finds that its stream entry was deleted.
-    fallback: Option<KeyCommand>,
+    fallback: Option<Box<KeyCommand>>,
 }
 
 /// The role of SET, and of MSET for each of its keys.
@@ -135,10 +137,15 @@ impl<'l> KeySender<'l> {
             return Ok(());
         }
         self.end_mset();
-        let deadline_ms = deadline_ms.map(|at_ms| at_ms.to_string());
-        let mut words = vec![b"SET", key, string];
-        words.extend(deadline_ms.iter().flat_map(|at_ms| [b"PXAT", at_ms.as_bytes()]));
-        words.extend((!self.replaces()).then_some(&b"NX"[..]));
+        let mut digits = itoa::Buffer::new();
+        let mut words: SmallVec<&[u8], 6> = SmallVec::new();
+        words.extend([&b"SET"[..], key, string]);
+        if let Some(at_ms) = deadline_ms {
+            words.extend([&b"PXAT"[..], digits.format(at_ms).as_bytes()]);
+        }
+        if !self.replaces() {
+            words.push(b"NX");
+        }
         self.pipeline.filling.push(STRING, &words);
         Ok(())
     }
@@ -146,7 +153,7 @@ impl<'l> KeySender<'l> {
     /// Sets the command that is sent if the last added one finds that its stream entry was deleted.
     pub(crate) fn set_fallback(&mut self, command: KeyCommand) {
         if let Some(role) = self.pipeline.filling.last_tag() {
-            role.fallback = Some(command);
+            role.fallback = Some(Box::new(command));
         }
     }
 
@@ -203,7 +210,7 @@ impl<'l> KeySender<'l> {
         let (retries, outcome) = (mem::take(&mut self.retries), mem::take(&mut self.outcome));
         let mut refused = None;
         for ((retry, words), reply) in retries.iter().zip(retries.run(self.runner)?) {
-            let key = words[1];
+            let key = words.at(1);
             match (retry, reply) {
                 (Retry::Compare(string), Reply::Bulk(found)) if found == *string => {
                     self.summary.import(Kind::String, 0);
@@ -226,10 +233,10 @@ impl<'l> KeySender<'l> {
 
     fn read_replies(&mut self, batch: &CommandBatch<CommandRole>) -> Result<(), ImportError> {
         for (role, words) in batch.iter() {
-            let (key, reply) = (words[role.key_at], receive(self.runner)?);
-            if words[0] == b"MSET" {
+            let (key, reply) = (words.at(role.key_at), receive(self.runner)?);
+            if words.at(0) == b"MSET" {
                 let is_refused = matches!(&reply, Reply::Error(text) if !is_lasting(text));
-                for [key, string] in words[1..].as_chunks().0 {
+                for [key, string] in words.all()[1..].as_chunks().0 {
                     match is_refused {
                         true => self.retries.push(Retry::String, &[b"SET", key, string]),
                         false => self.record(role, key, &reply)?,
@@ -241,7 +248,7 @@ impl<'l> KeySender<'l> {
                 self.retries.push(Retry::Fallback, &fallback.words(key));
                 self.record(role, key, &Reply::Integer(0))?;
             } else if (&reply, self.existing) == (&Reply::Null, ExistingKeys::Refuse)
-                && let Some(string) = lasting_string(role, &words)
+                && let Some(string) = lasting_string(role, words)
             {
                 self.retries.push(Retry::Compare(string.to_vec()), &[b"GET", key]);
             } else {
@@ -291,13 +298,13 @@ impl<'l> KeySender<'l> {
         if self.existing != ExistingKeys::Refuse {
             return Ok(());
         }
-        let firsts = batch.iter().filter(|(role, _)| role.is_first);
-        let firsts = firsts.map(|(role, words)| (words[role.key_at], lasting_string(role, &words)));
-        let firsts: Vec<_> = firsts.collect();
-        let keys: Vec<_> = firsts.iter().map(|(key, _)| *key).collect();
+        let firsts = || batch.iter().filter(|(role, _)| role.is_first);
+        let keys: Vec<_> = firsts().map(|(role, words)| words.at(role.key_at)).collect();
         let mut existing = Vec::new();
-        for (first, reply) in firsts.iter().zip(ask_each(self.runner, b"EXISTS", &keys)?) {
-            existing.extend(is_existing(reply)?.then_some(*first));
+        for ((role, words), reply) in firsts().zip(existence(self.runner, &keys)?) {
+            if is_existing(&reply)? {
+                existing.push((words.at(role.key_at), lasting_string(role, words)));
+            }
         }
         let keys: Vec<_> = existing.iter().map(|(key, _)| *key).collect();
         let strings = ask_each(self.runner, b"GET", &keys)?;
@@ -318,11 +325,16 @@ impl<'l> KeySender<'l> {
         let batch = mem::take(&mut self.pipeline.filling);
         let is_checked = |role: &CommandRole| role.is_first && role.kind != Kind::String;
         let checked = batch.iter().filter(|(role, _)| is_checked(role));
-        let keys: Vec<_> = checked.map(|(role, words)| words[role.key_at]).collect();
+        let keys: Vec<_> = checked.map(|(role, words)| words.at(role.key_at)).collect();
         if !keys.is_empty() {
             self.settle()?;
         }
-        let mut replies = ask_each(self.runner, b"EXISTS", &keys)?.into_iter();
+        let replies = existence(self.runner, &keys)?;
+        if !self.is_skipping && replies.iter().all(|reply| *reply == Reply::Integer(0)) {
+            self.pipeline.filling = batch;
+            return Ok(());
+        }
+        let mut replies = replies.iter();
         for (role, words) in batch.iter() {
             if role.is_first {
                 let reply = is_checked(role).then(|| replies.next()).flatten();
@@ -330,7 +342,7 @@ impl<'l> KeySender<'l> {
                 self.summary.kept += u64::from(self.is_skipping);
             }
             if !self.is_skipping {
-                self.pipeline.filling.push(role.clone(), &words);
+                self.pipeline.filling.push(role.clone(), &words.all());
             }
         }
         Ok(())
@@ -338,11 +350,11 @@ impl<'l> KeySender<'l> {
 }
 
 /// Reads the reply of EXISTS.
-fn is_existing(reply: Reply) -> Result<bool, ImportError> {
-    match &reply {
+fn is_existing(reply: &Reply) -> Result<bool, ImportError> {
+    match reply {
         // The key may exist, and would be overwritten if its group came back in time.
-        Reply::Error(text) if is_lasting(text) => Err(unexpected(&reply).into()),
-        _ => Ok(reply == Reply::Integer(1)),
+        Reply::Error(text) if is_lasting(text) => Err(unexpected(reply).into()),
+        _ => Ok(matches!(reply, Reply::Integer(1))),
     }
 }
 
@@ -357,9 +369,9 @@ fn has_missed_entry(reply: &Reply) -> bool {
 }
 
 /// Returns the string that a command sets, unless it also sets a deadline.
-fn lasting_string<'w>(role: &CommandRole, words: &[&'w [u8]]) -> Option<&'w [u8]> {
-    match (role.kind, words) {
-        (Kind::String, [_, _, string, b"NX"]) => Some(string),
+fn lasting_string<'w>(role: &CommandRole, words: CommandWords<'w>) -> Option<&'w [u8]> {
+    match (role.kind, &words.all()[..]) {
+        (Kind::String, [_, _, string, b"NX"]) => Some(*string),
         _ => None,
     }
 }

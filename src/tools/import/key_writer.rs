@@ -61,6 +61,10 @@ impl KeyWriter<'_> {
             self.is_begun = true;
             return self.sender.add_string(&self.map.name(&key.name), string, key.deadline_ms);
         }
+        // The check asks only whether the key exists, for which one element suffices.
+        if self.sender.is_check && (self.is_begun || !self.encoder.is_empty()) {
+            return Ok(());
+        }
         let mut chunk = self.encoder.push(element);
         let Element::Stream(element) = element else { return self.write(key, chunk) };
         if let Some(command) = return_command(element) {
@@ -75,8 +79,10 @@ impl KeyWriter<'_> {
 
     /// Completes the key. Returns `false` if it had no elements.
     pub(crate) fn end(&mut self, key: &Key) -> Result<bool, ImportError> {
-        let chunk = self.encoder.flush();
-        self.write(key, chunk)?;
+        if !self.encoder.is_empty() {
+            let chunk = self.encoder.flush();
+            self.write(key, chunk)?;
+        }
         if self.is_begun && key.kind != Kind::String {
             self.sender.mark_last();
         }

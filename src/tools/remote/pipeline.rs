@@ -3,6 +3,7 @@
 use super::{CommandRunner, RemoteError};
 use headcount_client::Reply;
 use headcount_resp::{Protocol, ReplyWriter};
+use smallvec::SmallVec;
 use std::mem;
 use std::ops::Range;
 
@@ -37,9 +38,9 @@ impl<T> CommandBatch<T> {
     }
 
     /// Returns the tag and the words of each command.
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (&T, Vec<&[u8]>)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&T, CommandWords<'_>)> {
         self.commands.iter().map(|(tag, words)| {
-            (tag, self.words[words.clone()].iter().map(|at| &self.bytes[at.clone()]).collect())
+            (tag, CommandWords { bytes: &self.bytes, positions: &self.words[words.clone()] })
         })
     }
 
@@ -72,6 +73,24 @@ impl<T> CommandBatch<T> {
     pub(crate) fn run(&self, runner: &mut dyn CommandRunner) -> Result<Vec<Reply>, RemoteError> {
         self.send(runner)?;
         self.commands.iter().map(|_| receive(runner)).collect()
+    }
+}
+
+/// The words of a command in a [`CommandBatch`].
+#[derive(Clone, Copy)]
+pub(crate) struct CommandWords<'b> {
+    bytes: &'b [u8],
+    positions: &'b [Range<usize>],
+}
+
+impl<'b> CommandWords<'b> {
+    /// Returns a word, which the command must have. Its name is the word 0.
+    pub(crate) fn at(self, index: usize) -> &'b [u8] {
+        &self.bytes[self.positions[index].clone()]
+    }
+
+    pub(crate) fn all(self) -> SmallVec<&'b [u8], 8> {
+        (0..self.positions.len()).map(|index| self.at(index)).collect()
     }
 }
 

@@ -62,8 +62,8 @@ impl TargetGroups {
 
     /// Notes a key of the backup, and returns whether it is to be restored.
     pub(crate) fn take(&mut self, key: &[u8]) -> bool {
-        let (slot, mut is_taken) = (key_slot(key), !self.are_named);
-        for group in self.groups.iter_mut().filter(|group| group.slots.contains(slot)) {
+        let mut is_taken = !self.are_named;
+        for group in self.groups.iter_mut().filter(|group| group.slots.contains(key_slot(key))) {
             (group.has_keys, is_taken) = (true, true);
         }
         is_taken

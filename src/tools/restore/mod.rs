@@ -14,7 +14,8 @@ use crate::backup::BackupError;
 use crate::backup::{BackupInput, BackupKey, BackupReader, Gap, Section, describe_origin};
 use crate::cli::RestoreOptions;
 use crate::remote::{
-    self, CommandBatch, Pipeline, ProgressMeter, ask, is_lasting, longest_argument, receive,
+    self, CommandBatch, ProgressMeter, ask, ask_existence, existence, is_lasting, longest_argument,
+    receive, receive_existence,
 };
 use groups::TargetGroups;
 use headcount_base::derived_key::Derived;
@@ -72,7 +73,8 @@ pub fn restore(options: &RestoreOptions) -> Result<(), BackupError> {
         groups,
         argument_bytes_max,
         database: None,
-        pipeline: Pipeline::default(),
+        filling: CommandBatch::default(),
+        in_flight: None,
         retries: CommandBatch::default(),
         retrying_since: None,
         summary: RestoreSummary::new(options.new),
@@ -87,7 +89,7 @@ pub fn restore(options: &RestoreOptions) -> Result<(), BackupError> {
             needs_receipt = false;
             receipts.add(&mut restore.client)?;
         }
-        progress.show(offset, restore.summary.restored());
+        progress.show(offset, || restore.summary.restored());
         restore.entry(key)
     });
     // Keys before the damaged part of a backup are valid, so they are restored.
@@ -139,7 +141,8 @@ struct Restore {
     argument_bytes_max: usize,
     /// The selected database, and whether the server has it.
     database: Option<(u64, bool)>,
-    pipeline: Pipeline<Vec<u8>>,
+    filling: RestoreBatch,
+    in_flight: Option<SentBatch>,
     /// The keys that have to be sent again.
     retries: RestoreBatch,
     /// When the retries began that have not succeeded yet.
@@ -166,15 +169,19 @@ fn explain(error: &[u8]) -> String {
     }
 }
 
-/// Three commands for each key: EXISTS, RESTORE and EXISTS again. The last one is needed because
-/// merging a key that was deleted succeeds without bringing the key back. The tag of RESTORE is the
-/// error because of which it is sent again.
+/// A RESTORE for each key. Its tag is the error because of which it is sent again.
 type RestoreBatch = CommandBatch<Vec<u8>>;
 
-fn push_key(batch: &mut RestoreBatch, restore: &[&[u8]], error: Vec<u8>) {
-    batch.push(Vec::new(), &[b"EXISTS", restore[1]]);
-    batch.push(error, restore);
-    batch.push(Vec::new(), &[b"EXISTS", restore[1]]);
+/// A batch whose replies are outstanding. They are followed by those that tell which of its keys
+/// exist, because merging a key that was deleted succeeds without bringing the key back.
+struct SentBatch {
+    batch: RestoreBatch,
+    /// The reply of EXISTS for each key before the batch.
+    before: Vec<Reply>,
+}
+
+fn names(batch: &RestoreBatch) -> Vec<&[u8]> {
+    batch.iter().map(|(_, restore)| restore.at(1)).collect()
 }
 
 impl Restore {
@@ -268,7 +275,7 @@ impl Restore {
         } else {
             self.add(&[b"RESTORE", key.name, b"0", key.payload, b"MERGE"]);
         }
-        if self.pipeline.filling.is_full() { self.send() } else { Ok(()) }
+        if self.filling.is_full() { self.send_filled() } else { Ok(()) }
     }
 
     /// Adds a key that replaces the existing one instead of being merged. RESTORE ignores the
@@ -296,7 +303,7 @@ impl Restore {
     }
 
     fn add(&mut self, restore: &[&[u8]]) {
-        push_key(&mut self.pipeline.filling, restore, Vec::new());
+        self.filling.push(Vec::new(), restore);
     }
 
     fn select(&mut self, db: u64) -> Result<bool, BackupError> {
@@ -314,42 +321,55 @@ impl Restore {
 
     /// Sends all commands and waits for their replies.
     fn finish(&mut self) -> Result<(), BackupError> {
-        self.send()?;
+        self.send_filled()?;
         self.settle()
     }
 
-    /// Sends the current batch and reads the replies of the previous one.
-    fn send(&mut self) -> Result<(), BackupError> {
-        let previous = self.pipeline.advance(&mut self.client)?;
-        self.read_replies(&previous)?;
-        if self.retries.is_empty() { Ok(()) } else { self.settle() }
+    /// Completes the previous batch, and sends the current one.
+    fn send_filled(&mut self) -> Result<(), BackupError> {
+        self.settle()?;
+        let batch = std::mem::take(&mut self.filling);
+        self.send(batch)
+    }
+
+    /// Sends a batch. No reply may be outstanding.
+    fn send(&mut self, batch: RestoreBatch) -> Result<(), BackupError> {
+        let names = names(&batch);
+        let before = existence(&mut self.client, &names)?;
+        batch.send(&mut self.client)?;
+        ask_existence(&mut self.client, &names)?;
+        self.in_flight = Some(SentBatch { batch, before });
+        Ok(())
     }
 
     /// Reads all outstanding replies, and retries keys until they succeed or the time is up.
     fn settle(&mut self) -> Result<(), BackupError> {
-        let batch = self.pipeline.take_in_flight();
-        self.read_replies(&batch)?;
+        self.read_replies()?;
         while !self.retries.is_empty() {
             let batch = std::mem::take(&mut self.retries);
             if self.retrying_since.get_or_insert_with(Instant::now).elapsed() >= RETRY_TIMEOUT {
-                let mut keys = batch.iter().skip(1).step_by(3);
-                return keys.try_for_each(|(error, restore)| self.refuse(restore[1], error));
+                let mut keys = batch.iter();
+                return keys.try_for_each(|(error, restore)| self.refuse(restore.at(1), error));
             }
             std::thread::sleep(RETRY_PAUSE);
-            batch.send(&mut self.client)?;
-            self.read_replies(&batch)?;
+            self.send(batch)?;
+            self.read_replies()?;
             self.retrying_since.take_if(|_| self.retries.is_empty());
         }
         Ok(())
     }
 
-    fn read_replies(&mut self, batch: &RestoreBatch) -> Result<(), BackupError> {
-        for (_, restore) in batch.iter().skip(1).step_by(3) {
-            let (name, payload, runner) = (restore[1], restore[3], &mut self.client);
-            let (before, restored, after) = (receive(runner)?, receive(runner)?, receive(runner)?);
-            match (restored, after) {
+    fn read_replies(&mut self) -> Result<(), BackupError> {
+        let Some(SentBatch { batch, before }) = self.in_flight.take() else { return Ok(()) };
+        let restored = batch.tags().map(|_| receive(&mut self.client));
+        let restored = restored.collect::<Result<Vec<_>, _>>()?;
+        let after = receive_existence(&mut self.client, &names(&batch))?;
+        let replies = before.into_iter().zip(restored.into_iter().zip(after));
+        for ((_, restore), (before, outcome)) in batch.iter().zip(replies) {
+            let (name, payload) = (restore.at(1), restore.at(3));
+            match outcome {
                 (Reply::Error(text), _) if self.is_temporary(&text) => {
-                    push_key(&mut self.retries, &restore, text)
+                    self.retries.push(text, &restore.all());
                 }
                 (Reply::Error(text), _) | (_, Reply::Error(text)) if is_lasting(&text) => {
                     self.refuse(name, &text)?

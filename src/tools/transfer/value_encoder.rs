@@ -83,6 +83,11 @@ impl ValueEncoder {
         if is_full { self.flush() } else { ValueChunk::default() }
     }
 
+    /// Whether [`ValueEncoder::push`] holds back no element.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.collecting.members == 0
+    }
+
     /// Returns the command for the elements that [`ValueEncoder::push`] has held back, if any.
     pub(crate) fn flush(&mut self) -> ValueChunk {
         let KeyCommand { name, args, members } = &mut self.collecting;
@@ -98,11 +103,17 @@ pub(crate) fn push_arguments(element: Element<'_>, args: &mut Vec<Vec<u8>>) {
     match element {
         Element::Text(string) | Element::Member { member: string, .. } => args.push(string.into()),
         Element::Field { name, value, .. } => args.extend([name.into(), value.into()]),
-        // The exponent format gives the shortest digits that parse to the same number.
-        Element::Scored { member, score, .. } => {
-            args.extend([format!("{score:e}").into(), member.into()]);
-        }
+        Element::Scored { member, score, .. } => args.extend([digits_of(score), member.into()]),
         Element::Stream(_) => {}
+    }
+}
+
+/// Returns digits that parse to the same number. Integers are the quickest to write and to parse.
+fn digits_of(score: f64) -> Vec<u8> {
+    let integer = score as i64;
+    match (integer as f64).to_bits() == score.to_bits() {
+        true => itoa::Buffer::new().format(integer).into(),
+        false => format!("{score:e}").into(),
     }
 }
 
@@ -140,6 +151,14 @@ impl ExpiryCommands {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_digits_of_a_score_parse_to_the_same_bits() {
+        for score in [0.0, -0.0, 7.0, -0.5, 2f64.powi(63), -2f64.powi(63), 1e300, f64::INFINITY] {
+            let digits = String::from_utf8(digits_of(score)).expect("digits");
+            assert_eq!(digits.parse().map(f64::to_bits), Ok(score.to_bits()), "{digits}");
+        }
+    }
 
     #[test]
     fn a_large_collection_is_sent_in_chunks_with_their_own_expiry_times() {

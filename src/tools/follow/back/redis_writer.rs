@@ -195,7 +195,7 @@ impl RedisWriter {
             let replies = if let Reply::Array(replies) = reply { replies } else { vec![reply] };
             for reply in replies {
                 if let Reply::Error(text) = reply {
-                    self.handle_error(name, words[0], &text)?;
+                    self.handle_error(name, words.at(0), &text)?;
                 }
             }
         }
