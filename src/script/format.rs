@@ -13,6 +13,11 @@ pub(crate) fn general(value: f64, precision: usize) -> String {
         return format!("{sign}inf");
     }
     let precision = precision.max(1);
+    let whole = value.abs() as u64;
+    if whole as f64 == value.abs() && whole.checked_ilog10().unwrap_or(0) < precision.min(15) as u32
+    {
+        return [sign, itoa::Buffer::new().format(whole)].concat();
+    }
     let scientific = format!("{:.*e}", precision - 1, value.abs());
     let Some((digits, exponent)) = scientific.split_once('e') else { return scientific };
     let exponent: i32 = exponent.parse().unwrap_or(0);
@@ -47,6 +52,8 @@ mod tests {
             (1e17, 17, "1e+17"),
             (3.0, 17, "3"),
             (-0.0, 17, "-0"),
+            (-999.0, 3, "-999"),
+            (1000.0, 3, "1e+03"),
             (1e-5, 14, "1.0000000000000e-05"),
             (0.0001, 14, "0.0001"),
             (123_456_789_012_345.0, 14, "1.2345678901234e+14"),

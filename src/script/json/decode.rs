@@ -2,18 +2,19 @@
 
 use super::{DEPTH_MAX, JsonSettings};
 use mlua::{LightUserData, Lua, Result, Value};
+use std::borrow::Cow;
 
 /// A decoded value, or the text of an error in the JSON. The outer result is an error of Lua
 /// itself, such as a lack of memory.
 type Read = Result<std::result::Result<Value, String>>;
 
 #[derive(Debug)]
-enum Token {
+enum Token<'a> {
     ObjectBegin,
     ObjectEnd,
     ArrayBegin,
     ArrayEnd,
-    Text(Vec<u8>),
+    Text(Cow<'a, [u8]>),
     Number(f64),
     Boolean(bool),
     Null,
@@ -23,7 +24,7 @@ enum Token {
     Wrong(&'static str),
 }
 
-impl Token {
+impl Token<'_> {
     /// Returns the name of the token in error messages of the original library.
     fn name(&self) -> &'static str {
         match self {
@@ -82,12 +83,12 @@ impl<'a> Decoder<'a> {
         }
     }
 
-    fn unexpected(&self, wanted: &str, found: &Token) -> String {
+    fn unexpected(&self, wanted: &str, found: &Token<'_>) -> String {
         let (found, at) = (found.name(), self.token_at + 1);
         format!("Expected {wanted} but found {found} at character {at}")
     }
 
-    fn value(&mut self, token: Token) -> Read {
+    fn value(&mut self, token: Token<'_>) -> Read {
         Ok(Ok(match token {
             Token::Text(text) => Value::String(self.lua.create_string(text)?),
             Token::Number(number) => Value::Number(number),
@@ -165,7 +166,7 @@ impl<'a> Decoder<'a> {
         self.text.get(self.at + ahead).copied().unwrap_or(0)
     }
 
-    fn token(&mut self) -> Token {
+    fn token(&mut self) -> Token<'a> {
         while matches!(self.peek(0), b' ' | b'\t' | b'\n' | b'\r') {
             self.at += 1;
         }
@@ -184,12 +185,12 @@ impl<'a> Decoder<'a> {
         mark
     }
 
-    fn wrong(&mut self, why: &'static str) -> Token {
+    fn wrong(&mut self, why: &'static str) -> Token<'a> {
         self.token_at = self.at;
         Token::Wrong(why)
     }
 
-    fn word(&mut self) -> Token {
+    fn word(&mut self) -> Token<'a> {
         let rest = &self.text[self.at..];
         for (word, token) in [
             (&b"true"[..], Token::Boolean(true)),
@@ -214,7 +215,7 @@ impl<'a> Decoder<'a> {
         }
     }
 
-    fn number(&mut self) -> Token {
+    fn number(&mut self) -> Token<'a> {
         match number_prefix(&self.text[self.at..]) {
             Some((number, len)) => {
                 self.at += len;
@@ -224,9 +225,13 @@ impl<'a> Decoder<'a> {
         }
     }
 
-    fn string(&mut self) -> Token {
+    fn string(&mut self) -> Token<'a> {
         self.at += 1;
-        let mut text = Vec::new();
+        let rest = &self.text[self.at..];
+        let (plain, _) = rest.split_at(memchr::memchr3(b'"', b'\\', 0, rest).unwrap_or(rest.len()));
+        self.at += plain.len();
+        // Only a string with an escape sequence is copied.
+        let mut text = Cow::Borrowed(plain);
         loop {
             match self.peek(0) {
                 b'"' => break,
@@ -234,7 +239,8 @@ impl<'a> Decoder<'a> {
                 b'\\' => match self.peek(1) {
                     b'u' => match self.code_point() {
                         Some((letter, len)) => {
-                            text.extend_from_slice(letter.encode_utf8(&mut [0; 4]).as_bytes());
+                            text.to_mut()
+                                .extend_from_slice(letter.encode_utf8(&mut [0; 4]).as_bytes());
                             self.at += len;
                         }
                         None => return self.wrong("invalid unicode escape code"),
@@ -243,12 +249,12 @@ impl<'a> Decoder<'a> {
                         let Some(byte) = unescaped(letter) else {
                             return self.wrong("invalid escape code");
                         };
-                        text.push(byte);
+                        text.to_mut().push(byte);
                         self.at += 2;
                     }
                 },
                 byte => {
-                    text.push(byte);
+                    text.to_mut().push(byte);
                     self.at += 1;
                 }
             }

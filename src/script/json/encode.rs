@@ -6,6 +6,9 @@ use crate::interrupt::Interrupt;
 use crate::outcome::type_name;
 use mlua::{Result, Table, Value};
 
+/// A size that many encoded values do not exceed.
+const USUAL_BYTES: usize = 256;
+
 /// The outcome of encoding a value: success, or the message of an error.
 type Written = Result<std::result::Result<(), String>>;
 
@@ -26,7 +29,7 @@ macro_rules! attempt {
 
 impl<'a> Encoder<'a> {
     pub(crate) fn new(settings: &'a JsonSettings, interrupt: Interrupt) -> Encoder<'a> {
-        Encoder { settings, interrupt, out: Vec::new() }
+        Encoder { settings, interrupt, out: Vec::with_capacity(USUAL_BYTES) }
     }
 
     pub(crate) fn encode(mut self, value: &Value) -> Result<std::result::Result<Vec<u8>, String>> {

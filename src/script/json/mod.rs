@@ -4,6 +4,7 @@ mod decode;
 mod encode;
 
 use super::interrupt::Interrupt;
+use super::memory_limit::Unlimited;
 use super::outcome::{Outcome, bad_argument, function, number, one, text};
 use mlua::{LightUserData, Lua, MultiValue, Result, Table, Value};
 use std::cell::Cell;
@@ -11,6 +12,8 @@ use std::rc::Rc;
 
 /// Maximum nesting that a script can configure, because deeper values could exhaust the stack.
 const DEPTH_MAX: u32 = 2000;
+/// About how much larger than its JSON a value is in Lua.
+const DECODED_FACTOR: usize = 4;
 
 /// The settings that a script can change. They are reset after each script, while Redis keeps them
 /// for all later scripts.
@@ -121,7 +124,10 @@ fn encode(lua: &Lua, settings: &JsonSettings, args: &MultiValue) -> Result<Outco
         return Ok(Err("bad argument #1 to 'encode' (expected 1 argument)".to_owned()));
     };
     Ok(match encode::Encoder::new(settings, Interrupt::of(lua)?).encode(value)? {
-        Ok(text) => Ok(one(Value::String(lua.create_string(text)?))),
+        Ok(text) => {
+            let _unlimited = Unlimited::new(lua, text.len());
+            Ok(one(Value::String(lua.create_string(text)?)))
+        }
         Err(why) => Err(why),
     })
 }
@@ -133,7 +139,9 @@ fn decode(lua: &Lua, settings: &JsonSettings, args: &MultiValue) -> Result<Outco
     let Some(text) = text(lua, value) else {
         return Ok(Err(bad_argument(1, "decode", "string", Some(value))));
     };
-    let decoded = decode::Decoder::new(lua, settings, &text.as_bytes()).decode()?;
+    let text = text.as_bytes();
+    let _unlimited = Unlimited::new(lua, text.len().saturating_mul(DECODED_FACTOR));
+    let decoded = decode::Decoder::new(lua, settings, &text).decode()?;
     Ok(decoded.map(one))
 }
 
