@@ -1,5 +1,8 @@
 //! The thread that runs scripts which may take long, one after the other.
 //!
+//! Waking the thread takes longer than most scripts do, so calls of one script that follow each
+//! other in a pipeline arrive together.
+//!
 //! If the running script exceeds `busy-reply-threshold`, clients whose scripts have not begun are
 //! answered with BUSY.
 
@@ -129,6 +132,7 @@ fn busy(node: &Node, protocol: headcount_resp::Protocol) -> ScriptDone {
     headcount_resp::ReplyWriter::new(&mut reply, protocol).error(text);
     ScriptDone {
         reply,
+        further: 0,
         drains: Drains::default(),
         closes: false,
         moved: None,

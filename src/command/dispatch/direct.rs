@@ -170,7 +170,7 @@ impl Batch<'_, '_> {
 
     /// Whether the connection and the node are in none of the states that only [`Batch::execute`]
     /// handles.
-    fn is_usual(&mut self, session: &Session) -> bool {
+    pub(super) fn is_usual(&mut self, session: &Session) -> bool {
         let node = self.node;
         self.config.get(&node.config);
         let Some(config) = self.config.last() else { return false };

@@ -20,6 +20,13 @@ use headcount_script::{Code, Host, ScriptFlags};
 use headcount_store::Scope;
 use std::sync::atomic::Ordering;
 
+/// Maximum number of requests that go to the script thread with another one.
+const FURTHER_MAX: usize = 31;
+/// Maximum size of such a request, and the size of the replies after which no further one runs.
+const FURTHER_MAX_BYTES: usize = 16 * 1024;
+/// The time after which no further request runs, because other clients wait for the thread.
+const FURTHER_TIME: Duration = Duration::from_millis(1);
+
 impl<'b> Batch<'b, '_> {
     /// Runs EVAL, FCALL and similar commands outside of a transaction. A brief script or function
     /// runs on this serving thread if no other one runs; all others go to the script thread, because
@@ -60,28 +67,70 @@ impl<'b> Batch<'b, '_> {
         session.after = After::AwaitScript { request, silent: session.is_silent() };
     }
 
-    /// Runs a script that a connection has handed over to the script thread.
-    pub fn execute_handed_over(&mut self, mut request: ScriptRequest) -> ScriptDone {
+    /// Lets the `next` requests of a pipeline share the way to the script thread with `first`, as
+    /// long as they call the same script and would be admitted and routed like it.
+    pub fn add_further<'a>(
+        &mut self,
+        first: &mut ScriptRequest,
+        session: &Session,
+        next: impl Iterator<Item = Args<'a>>,
+    ) {
+        let (node, entry, args) = (self.node, first.entry, Args::of(&first.words));
+        if entry.command.script.is_none()
+            || first.wrapper.is_some()
+            || !self.is_usual(session)
+            || self.slot_table(session).is_some()
+        {
+            return;
+        }
+        let placement = self.placement(&ResolvedRequest::new(entry, args), session);
+        let is_same_call = |other: &Args<'_>| {
+            other.bytes() <= FURTHER_MAX_BYTES && other.iter().take(3).eq(args.iter().take(3))
+        };
+        let runs_alike = |other: &Args<'_>| {
+            let request = ResolvedRequest::new(entry, *other);
+            let slot = request.keys().next().map(key_slot);
+            permission::check(node, &session.account, &request).is_ok()
+                && self.placement(&request, session) == placement
+                && node
+                    .consensus
+                    .as_ref()
+                    .is_none_or(|it| request.keys().all(|key| it.prefix_of(key).is_none()))
+                && (node.cluster.is_none() || request.keys().all(|key| Some(key_slot(key)) == slot))
+        };
+        let alike = next.take(FURTHER_MAX).take_while(is_same_call).take_while(runs_alike);
+        first.further = alike.map(Args::to_words).collect();
+    }
+
+    /// Runs a script that a connection has handed over to the script thread, and as many of the
+    /// further requests as take little time.
+    pub fn execute_handed_over(&mut self, request: ScriptRequest) -> ScriptDone {
+        let ScriptRequest { entry, mut session, words, further, wrapper } = request;
         // Whether the request may still run here depends on the current prefixes.
         self.config.get(&self.node.config);
-        let mut reply = Vec::new();
-        let (entry, wrapper) = (request.entry, request.wrapper.take());
-        let (session, args) = request.parts();
-        let request = ResolvedRequest::new(entry, args);
-        for name in request.keys() {
-            self.node.keyspace.purge_in_steps(KeyRef::new(session.db, name), self.now_ms);
+        let (mut reply, mut done, begun) = (Vec::new(), 0_usize, self.stopwatch.boundary());
+        for words in std::iter::once(&words).chain(&further) {
+            let request = ResolvedRequest::new(entry, Args::of(words));
+            for name in request.keys() {
+                self.node.keyspace.purge_in_steps(KeyRef::new(session.db, name), self.now_ms);
+            }
+            self.run(&request, &mut session, &mut reply, None);
+            self.serve_waiting();
+            done += usize::from(!matches!(session.after, After::Repeat));
+            if !matches!(session.after, After::Nothing)
+                || reply.len() >= FURTHER_MAX_BYTES
+                || self.stopwatch.boundary().duration_since(begun) >= FURTHER_TIME
+            {
+                break;
+            }
         }
-        self.run(&request, session, &mut reply, None);
-        self.serve_waiting();
-        let closes = matches!(session.after, After::Close);
-        let has_moved = matches!(session.after, After::Repeat);
-        let moved = has_moved.then(|| wrapper.unwrap_or_else(|| args.to_words()));
         self.node.tracking.broadcast();
         ScriptDone {
             reply,
+            further: done.saturating_sub(1),
             drains: session.drains.clone(),
-            closes,
-            moved,
+            closes: matches!(session.after, After::Close),
+            moved: (done == 0).then(|| wrapper.unwrap_or(words)),
             receipts: Receipts::take(),
         }
     }

@@ -10,7 +10,10 @@ pub struct ScriptRequest {
     pub(crate) entry: &'static CommandEntry,
     /// A copy of the connection's session.
     pub(crate) session: Session,
-    words: Words,
+    pub(crate) words: Words,
+    /// The next requests of the pipeline, if they call the same script. They stay in the pipeline
+    /// until [`ScriptDone::further`] says that they have run.
+    pub(crate) further: Vec<Words>,
     /// The request of SYNCED that this one was within. It is repeated if the keys have moved.
     pub(crate) wrapper: Option<Words>,
 }
@@ -25,6 +28,7 @@ impl ScriptRequest {
             entry,
             session: session.for_script(),
             words: args.to_words(),
+            further: Vec::new(),
             wrapper: None,
         }
     }
@@ -33,17 +37,14 @@ impl ScriptRequest {
     pub fn protocol(&self) -> Protocol {
         self.session.protocol
     }
-
-    /// Returns the session and the arguments.
-    pub(crate) fn parts(&mut self) -> (&mut Session, Args<'_>) {
-        (&mut self.session, Args::of(&self.words))
-    }
 }
 
 /// The result of a script.
 pub struct ScriptDone {
-    /// The encoded reply for the client.
+    /// The encoded replies for the client.
     pub reply: Vec<u8>,
+    /// The number of requests that have run after the first one.
+    pub further: usize,
     /// The drains on which the reply depends.
     pub drains: Drains,
     /// Whether the connection must be closed, because the command panicked.

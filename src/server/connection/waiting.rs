@@ -10,10 +10,12 @@ use super::blocked::encode;
 use super::{Connection, End, add};
 use crate::io_buffers::append_input;
 use crate::link::ServedChannel;
+use crate::workers::WorkerState;
 use headcount_base::NodeId;
-use headcount_command::{After, Counts, Drains, SHUTDOWN_REFUSED, ScriptRequest};
+use headcount_command::{After, Batch, Counts, Drains, SHUTDOWN_REFUSED, ScriptRequest};
 use headcount_config::AppendFsync;
 use headcount_node::clients::flag;
+use headcount_node::clock::unix_ms;
 use headcount_node::{Disk, Met, Unblock};
 use headcount_resp::ReplyWriter;
 use headcount_store::Keyspace;
@@ -153,7 +155,20 @@ impl Connection<'_> {
 
     /// Runs a script on the script thread, and sends its reply. Once a script exceeds
     /// `busy-reply-threshold`, those that wait in the queue are answered with BUSY.
-    async fn await_script(&mut self, request: Box<ScriptRequest>, silent: bool) -> Result<(), End> {
+    async fn await_script(
+        &mut self,
+        mut request: Box<ScriptRequest>,
+        silent: bool,
+    ) -> Result<(), End> {
+        if !silent && !self.requests.is_empty() {
+            let WorkerState { node, thread_stats, config, .. } = self.shared;
+            let (config, next) = (&mut config.borrow_mut(), self.requests.iter(&self.input));
+            Batch::new(node, thread_stats, config, unix_ms()).add_further(
+                &mut request,
+                &self.session,
+                next,
+            );
+        }
         let ran = self.shared.scripts.run(*request, &self.shared.node);
         let done = self.finish(flag::BLOCKED, ran).await?;
         if let Some(request) = &done.moved {
@@ -163,6 +178,10 @@ impl Connection<'_> {
             self.repeat(encode(request), silent);
             return Ok(());
         }
+        add(&self.session.client.activity.commands, done.further);
+        self.requests.take(done.further);
+        self.input.drain(..self.requests.done_bytes());
+        self.requests.remove_done();
         self.await_receipts(done.receipts).await;
         if self.session.forwarding.origin.is_some() || self.shared.node.single_server.is_on() {
             // The script thread does not say whether a transaction has changed a library.

@@ -51,11 +51,11 @@ fn a_script_leaves_nothing_to_the_next() {
         assert!(before.contains("\"key\"") && before.contains("\"field\""), "{before}");
         for script in INTRUDERS {
             // Once by a serving thread, and once by the thread for scripts with loops.
-            for script in [(*script).to_owned(), format!("for i = 1, 2 do end {script}")] {
+            for script in [(*script).to_owned(), format!("for i = 1, 99 do end {script}")] {
                 eval(&mut client, &script);
                 let after = eval(&mut client, PROBE);
                 assert_eq!(after, before, "after {script}");
-                let after = eval(&mut client, &format!("for i = 1, 2 do end {PROBE}"));
+                let after = eval(&mut client, &format!("for i = 1, 99 do end {PROBE}"));
                 assert_eq!(after, before, "with a loop, after {script}");
             }
         }
@@ -95,4 +95,37 @@ fn each_call_has_its_own_words() {
         let expected = "1) \"nil\"\n2) \"only\"\n3) (integer) 0\n4) (integer) 1";
         assert_eq!(show(&client.call(&["EVAL", script, "0", "only"])), expected);
     }
+}
+
+/// Calls that follow each other go to the script thread together, unless one has to be refused.
+#[test]
+fn a_pipeline_of_one_script_keeps_its_order_and_its_refusals() {
+    const COUNT: &str = "for i = 1, 99 do end return redis.call('incr', KEYS[1])";
+    against_both(&[], |server| {
+        let mut client = server.connect();
+        for line in ["ACL SETUSER ann on nopass ~a* +@all", "AUTH ann x", "SET a:text x"] {
+            assert_eq!(show(&client.call(&line.split(' ').collect::<Vec<_>>())), "OK");
+        }
+        let request = |at: usize| match at % 50 {
+            7 => vec!["EVAL", COUNT, "1", "forbidden"],
+            20 => vec!["EVAL", COUNT, "1", "a:text"],
+            25 => vec!["EVAL", COUNT, "1"],
+            30 => vec!["INCR", "a"],
+            _ => vec!["EVAL", COUNT, "1", "a"],
+        };
+        let requests: Vec<_> = (0..200).map(request).collect();
+        client.send(&requests.iter().map(Vec::as_slice).collect::<Vec<_>>()).expect("a pipeline");
+        let mut count = 0;
+        for request in &requests {
+            let reply = show(&client.receive());
+            count += usize::from(request.last() == Some(&"a"));
+            let expected = match request.last().copied() {
+                Some("a") => format!("(integer) {count}"),
+                Some("forbidden") => "(error) NOPERM".to_owned(),
+                _ => "(error) ERR".to_owned(),
+            };
+            assert!(reply.starts_with(&expected), "{request:?}: {reply}");
+        }
+        assert_eq!(show(&client.call(&["GET", "a"])), format!("\"{count}\""));
+    });
 }
