@@ -49,8 +49,8 @@ fn a_read_has_the_writes_that_are_still_on_their_way() {
         assert_eq!(synced(&mut clients[(count + 1) % 3], "GET usage"), format!("\"{count}\""));
     }
     let [near, far, _] = &mut clients;
-    // The script thread runs a script with a loop.
-    let script = "EVAL \"for i = 1, 1 do end return redis.call('GET', KEYS[1])\" 1 usage";
+    // The script thread runs a script with a long loop.
+    let script = "EVAL \"for i = 1, 99 do end return redis.call('GET', KEYS[1])\" 1 usage";
     call(far, "INCR usage");
     assert_eq!(synced(near, script), "\"13\"");
     call(far, "INCR usage");

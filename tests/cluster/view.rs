@@ -109,7 +109,7 @@ fn subscribers_count_on_all_nodes_as_soon_as_they_are_confirmed() {
             "PUBLISH c m",
             "MULTI; PUBLISH c m; EXEC",
             "EVAL \"return redis.call('publish', 'c', 'm')\" 1 {a}",
-            "EVAL \"for i = 1, 2 do end return redis.call('publish', 'c', 'm')\" 0",
+            "EVAL \"for i = 1, 99 do end return redis.call('publish', 'c', 'm')\" 0",
         ] {
             assert_everywhere(&cluster, publish, "3");
             assert_eq!(delivered(&mut subscriber), ["message c m"; 3], "{publish}");

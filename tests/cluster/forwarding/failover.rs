@@ -20,8 +20,8 @@ const PATIENT: &[&str] = &["--primary-prefix", "*", "--cluster-node-timeout", "6
 /// Draws ids through all nodes during `disturb`, and checks that each was returned exactly once. A
 /// client ends when its node closes the connection.
 pub(super) fn draw_ids_during(cluster: &mut Cluster, disturb: impl FnOnce(&mut Cluster) + Send) {
-    // The loop sends this script to the script thread.
-    const SCRIPT: &str = "for i = 1, 1 do end return redis.call('INCR', KEYS[1])";
+    // The long loop sends this script to the script thread.
+    const SCRIPT: &str = "for i = 1, 99 do end return redis.call('INCR', KEYS[1])";
     let commands: [&[&str]; 2] = [&["INCR", "{a}id"], &["EVAL", SCRIPT, "1", "{a}id"]];
     let is_over = AtomicBool::new(false);
     let draw = |(mut client, command): (Client, &[&str])| {

@@ -31,7 +31,7 @@ fn only_keys_with_a_prefix_run_on_the_primary() {
 fn a_client_sees_its_own_writes_around_requests_on_keys_of_both_kinds() {
     let cluster = in_order(&["main"; 2], &["--primary-prefix", "q:"]);
     let [client, neighbour] = &mut [1, 1].map(|node| cluster.server(node).connect());
-    let script = "EVAL \"for i = 1, 1 do end return redis.call('INCR', KEYS[1])\" 2 n q:n";
+    let script = "EVAL \"for i = 1, 99 do end return redis.call('INCR', KEYS[1])\" 2 n q:n";
     for _ in 0..20 {
         let requests = ["INCR n", "MULTI", "INCR n", "INCR q:n", "EXEC", "INCR n", script, "GET n"];
         let replies = pipeline(client, &requests);

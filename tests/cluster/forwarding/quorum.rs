@@ -48,7 +48,7 @@ fn no_kind_of_request_is_answered_without_a_majority() {
         &["GET {a}n"],
         &["MULTI", "SET {a}session bob", "EXEC"],
         &["EVAL \"return redis.call('GET', KEYS[1])\" 1 {a}n"],
-        &["EVAL \"for i = 1, 1 do end return redis.call('INCR', KEYS[1])\" 1 {a}n"],
+        &["EVAL \"for i = 1, 99 do end return redis.call('INCR', KEYS[1])\" 1 {a}n"],
     ];
     let mut clients = requests.map(|_| cluster.server(0).connect());
     cluster.between(&[0], &[1, 2], Way::Silent);
@@ -336,7 +336,7 @@ fn the_records_of_delivered_jobs_take_no_memory() {
 #[test]
 fn the_scripts_of_a_pipeline_share_their_probes() {
     let cluster = with_quorum();
-    let script = "EVAL \"for i = 1, 1 do end return redis.call('EXISTS', KEYS[1])\" 1 {a}n";
+    let script = "EVAL \"for i = 1, 99 do end return redis.call('EXISTS', KEYS[1])\" 1 {a}n";
     let sent_bytes = || {
         let peer = cluster.server(0).info("peer0").expect("a peer");
         let bytes = peer.split(',').find_map(|field| field.strip_prefix("bytes_out="));
@@ -353,7 +353,7 @@ fn the_scripts_of_a_pipeline_share_their_probes() {
 #[test]
 fn a_long_pipeline_of_all_kinds_of_requests_is_answered_in_order() {
     let cluster = with_quorum();
-    let script = "EVAL \"for i = 1, 1 do end return redis.call('INCR', KEYS[1])\" 1 {a}n";
+    let script = "EVAL \"for i = 1, 99 do end return redis.call('INCR', KEYS[1])\" 1 {a}n";
     let mut commands = vec!["DEL {a}n n", "SETRANGE {a}long 70000 x"];
     commands.extend(["INCR {a}n"; 3_000]);
     for _ in 0..3 {

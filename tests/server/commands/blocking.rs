@@ -387,7 +387,7 @@ fn messages_come_while_a_client_waits() {
 fn who_wants_no_reply_gets_none_however_long_it_takes() {
     against_both(&["--appendonly", "yes"], |server| {
         let mut client = server.connect();
-        let looping = "for i = 1, 10 do end return 'skipped'";
+        let looping = "for i = 1, 99 do end return 'skipped'";
         for waits in [&["EVAL", looping, "0"][..], &["SAVE"], &["WAIT", "1", "1"]] {
             let skip: [&[&str]; 3] = [&["CLIENT", "REPLY", "SKIP"], waits, &["ECHO", "a"]];
             client.send(&skip).expect("a pipeline");

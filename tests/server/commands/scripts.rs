@@ -34,7 +34,7 @@ fn number(reply: &Reply) -> i64 {
 fn errors_that_a_script_returns_are_counted() {
     against_both(&[], |server| {
         let mut client = server.connect();
-        let looping = "for i = 1, 10 do end return redis.error_reply('MYE foo')";
+        let looping = "for i = 1, 99 do end return redis.error_reply('MYE foo')";
         for script in ["return {err = 'MYE foo'}", "return redis.error_reply('MYE foo')", looping] {
             call(&mut client, "CONFIG RESETSTAT");
             assert_eq!(eval(&mut client, script, &["0"]), Reply::Error(b"MYE foo".to_vec()));
@@ -98,8 +98,8 @@ fn run_on(server: &Server, script: impl Into<String>) -> std::thread::JoinHandle
     std::thread::spawn(move || eval(&mut client, &script, &["0"]))
 }
 
-/// The scripts use undeclared keys in any order. Every other one has a loop, and therefore runs on
-/// the scripts' thread.
+/// The scripts use undeclared keys in any order. Every other one has a long loop, and therefore runs
+/// on the scripts' thread.
 const TRANSFER: &str = "redis.call('decrby', 'account:' .. ARGV[1], ARGV[3]) \
     redis.call('incrby', 'account:' .. ARGV[2], ARGV[3]) return 1";
 const TRANSFER_SLOWLY: &str = "redis.call('incrby', 'account:' .. ARGV[2], ARGV[3]) \
@@ -153,7 +153,7 @@ fn a_slow_script_is_told_of_and_killed() {
         for line in ["GET held", "MGET a b c", "INCR held", "KEYS *", "INFO", "DBSIZE", "SCAN 0"] {
             assert!(call(&mut client, line).contains(BUSY), "{line} during {script}");
         }
-        let other = eval(&mut client, "for i = 1, 2 do end return 1", &["0"]);
+        let other = eval(&mut client, "for i = 1, 99 do end return 1", &["0"]);
         assert_eq!(other, Reply::Error(BUSY.as_bytes().to_vec()));
         assert!(call(&mut client, "SHUTDOWN").contains(BUSY));
         assert!(call(&mut client, "SCRIPT KILL").contains("OK"));
