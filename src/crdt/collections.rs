@@ -191,6 +191,12 @@ macro_rules! collections {
                 }
             }
 
+            pub(super) fn has_counts_of(&self, writer: Replica) -> bool {
+                match self {
+                    $($(#[$only])* Self::$kind(delta) => delta.has_counts_of(writer),)*
+                }
+            }
+
             /// The stamp at which the key last became this type.
             #[inline]
             pub fn created(&self) -> Stamp {

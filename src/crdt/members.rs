@@ -140,6 +140,11 @@ pub trait Members {
     /// Encodes the delta that [`Members::begin_delta`] has prepared. The caller has to call
     /// [`Members::finish_delta`] afterwards.
     fn encode_delta(&self, out: &mut Encoder) {
+        self.encode_all(out);
+    }
+
+    /// Encodes what [`Members::to_collections`] returns.
+    fn encode_all(&self, out: &mut Encoder) {
         self.to_collections().each().for_each(|(_, members)| members.encode(out));
     }
 

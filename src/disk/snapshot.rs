@@ -1,5 +1,7 @@
 //! Writes a snapshot on a thread of its own, part by part, while the node serves clients.
 
+use headcount_base::{Name, Tag};
+use headcount_crdt::Delta;
 use headcount_log::{
     Block, Compression, Directory, FileHeader, SnapshotError, SnapshotWriter, WriteFault,
     remove_covered,
@@ -7,6 +9,7 @@ use headcount_log::{
 use headcount_node::paths::is_present;
 use headcount_node::{Disk, Node};
 use headcount_replication::{JournalRecord, Saving, StateBlock, saving};
+use std::cell::RefCell;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -108,36 +111,47 @@ fn write(
     for record in [plan.replica_state, saving::sizes(keyspace)] {
         add(&mut writer, record.kind, 1, record.payload)?;
     }
-    let mut saving = Saving::new(keyspace.last_stamp());
-    for db in keyspace.databases_in_use() {
-        for part in 0..keyspace.saver().parts() {
-            if node.shutdown.requested().is_some() {
-                return Err(Failed::Stopped);
-            }
-            keyspace.saver().save(db, part, |name, state, stable| {
-                if !saving.push(db, name, state, stable) {
-                    for part in Saving::parts(state) {
-                        saving
-                            .push(db, name, &part, stable)
-                            .then_some(())
-                            .ok_or(Failed::TooLarge)?;
-                        add_states(&mut writer, saving.take())?;
-                    }
-                }
-                let buffer_bytes = (BLOCK_COPIES * saving.bytes()) as u64;
-                disk.stats.snapshot_buffer_bytes.fetch_max(buffer_bytes, Relaxed);
-                match saving.bytes() >= BLOCK_BYTES {
-                    true => add_states(&mut writer, saving.take()),
-                    false => Ok(()),
-                }
-            })?;
-        }
-    }
-    add_states(&mut writer, saving.take())?;
+    let writer = write_states(node, disk, writer)?;
     wait_until_logged(node, disk)?;
     let bytes = writer.bytes();
     writer.finish()?;
     Ok(bytes)
+}
+
+/// Adds the states of all keys to a snapshot.
+fn write_states(
+    node: &Node,
+    disk: &Disk,
+    writer: SnapshotWriter<Directory>,
+) -> Result<SnapshotWriter<Directory>, Failed> {
+    let keyspace = &node.keyspace;
+    let (writer, saving) = (RefCell::new(writer), RefCell::new(Saving::new(keyspace.last_stamp())));
+    let end_block = |saving: &mut Saving| add_states(&mut writer.borrow_mut(), saving.take());
+    let end_block_if_full = || {
+        let saving = &mut *saving.borrow_mut();
+        disk.stats.snapshot_buffer_bytes.fetch_max((BLOCK_COPIES * saving.bytes()) as u64, Relaxed);
+        if saving.bytes() >= BLOCK_BYTES { end_block(saving) } else { Ok(()) }
+    };
+    for db in keyspace.databases_in_use() {
+        let push = |name: &Name, state: &Delta<'_>, stable: &[Tag]| {
+            let saving = &mut *saving.borrow_mut();
+            if saving.push(db, name, state, stable) {
+                return Ok(());
+            }
+            Saving::parts(state).iter().try_for_each(|part| {
+                let fits = saving.push(db, name, &Delta::Key(part), stable);
+                if fits { end_block(saving) } else { Err(Failed::TooLarge) }
+            })
+        };
+        for part in 0..keyspace.saver().parts() {
+            if node.shutdown.requested().is_some() {
+                return Err(Failed::Stopped);
+            }
+            keyspace.saver().save(db, part, push, end_block_if_full)?;
+        }
+    }
+    end_block(&mut saving.borrow_mut())?;
+    Ok(writer.into_inner())
 }
 
 /// Waits until the log is durable up to the last state that was read. States may include half of

@@ -92,12 +92,15 @@ impl Machine {
         let Node { engine, keyspace } = &mut self.node;
         let mut saving = Saving::new(keyspace.last_stamp());
         for part in 0..keyspace.saver().parts() {
-            let save = |name: &_, state: &_, stable: &[_]| match saving.push(0, name, state, stable)
-            {
-                true => Ok(()),
-                false => Err("too large"),
-            };
-            keyspace.saver().save(0, part, save).expect("a small state");
+            let saved = keyspace.saver().save(
+                0,
+                part,
+                |name, state, stable| {
+                    saving.push(0, name, state, stable).then_some(()).ok_or("too large")
+                },
+                || Ok(()),
+            );
+            saved.expect("a small state");
         }
         (self.states, self.snapshot) = (Some(saving.take()), vec![engine.replica_state().record()]);
         self.log.clear();

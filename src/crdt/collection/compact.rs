@@ -316,6 +316,13 @@ impl<V: Value> Members for Compact<V> {
         either!(self, members => members.encode_delta(out));
     }
 
+    fn encode_all(&self, out: &mut Encoder) {
+        match self {
+            Compact::Packed(packed) => packed.encode_parts(out, true, |_, _| None),
+            Compact::Full(full) => FullMembers::encode(&**full, out),
+        }
+    }
+
     fn finish_delta(&mut self) {
         either!(self, members => members.finish_delta());
         self.shrink();

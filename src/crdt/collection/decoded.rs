@@ -8,8 +8,8 @@ use super::wire::CollectionHead;
 use super::{Collection, Compact, Series, Value};
 use crate::{Members, ReplicaMap, Tombstones};
 use either::Either::Left;
-use headcount_base::Stamp;
 use headcount_base::codec::Malformed;
+use headcount_base::{Replica, Stamp};
 use std::borrow::Cow;
 
 /// The members and the causal context that another replica has sent.
@@ -75,6 +75,14 @@ impl<V: Value> CollectionDelta<'_, V> {
         let is_past = |at_ms: Option<u64>| at_ms.is_some_and(|at_ms| at_ms <= now_ms);
         self.members.iter().any(|(_, member)| is_past(member.deadline_ms()))
             || self.encoded.as_ref().is_some_and(|it| is_past(it.first_deadline_ms))
+    }
+
+    /// Whether a member has increments of `writer` that were not reset.
+    pub(crate) fn has_counts_of(&self, writer: Replica) -> bool {
+        let counts = |member: &Member<V>| member.value.exceeds(writer, None);
+        let mut encoded = self.encoded.iter().flat_map(|it| it.iter::<V>());
+        V::COUNTS
+            && (self.members.iter().any(|(_, it)| counts(it)) || encoded.any(|(_, it)| counts(&it)))
     }
 
     pub(crate) fn max_stamp(&self) -> Stamp {

@@ -102,7 +102,9 @@ impl Packed<Field> {
     /// As [`Packed::encode_delta`], without the counts of other replicas.
     pub(super) fn encode_own_counts(&self, out: &mut Encoder) {
         let (by, base) = (self.drained_by() as u16, self.created());
-        self.encode_parts(out, |record, range| record.count_of(by, base)?.part_in(range));
+        self.encode_parts(out, self.is_rewritten(), |record, range| {
+            record.count_of(by, base)?.part_in(range)
+        });
     }
 }
 

@@ -50,17 +50,18 @@ impl<V: Value> Packed<V> {
     /// Encodes what [`Packed::take_delta`] would return, without building it. The caller has to
     /// call [`Packed::finish_delta`] afterwards.
     pub(crate) fn encode_delta(&self, out: &mut Encoder) {
-        self.encode_parts(out, |_, _| None);
+        self.encode_parts(out, self.is_rewritten(), |_, _| None);
     }
 
     /// As [`Packed::encode_delta`]. `part_of` may return what is sent of a member of a type that
-    /// does not pack its names.
+    /// does not pack its names. With `is_all`, this encodes the whole collection.
     pub(super) fn encode_parts(
         &self,
         out: &mut Encoder,
+        is_all: bool,
         part_of: impl Fn(PackedRecord<'_>, &DotRange) -> Option<Member<V>>,
     ) {
-        let (mut header, is_all, drained) = (None, self.is_rewritten(), self.drained());
+        let (mut header, drained) = (None, self.drained());
         let changed: SmallVec<_, 4> = self.changed(drained, is_all).collect();
         let tracking = if is_all { self.tracking() } else { None };
         let seen = tracking.as_ref().map(|tracking| &tracking.seen);

@@ -6,7 +6,7 @@ use crate::{
     Compact, Count, CountDelta, Counter, DeadlineRegister, Field, Members, MembersDelta, Plain,
     StringPatch,
 };
-use headcount_base::{Stamp, Tag};
+use headcount_base::{Replica, Stamp, Tag};
 use std::borrow::Cow;
 
 /// The changes of a key, in the form that is cheapest to encode.
@@ -16,6 +16,8 @@ pub enum Delta<'a> {
     /// The id and the deadline of a key's only generation, and the changes of its only collection
     /// ([`Members::encode_delta`]).
     Members(Tag, DeadlineRegister, &'a dyn Members),
+    /// As `Members`, with the whole collection ([`Members::encode_all`]).
+    AllMembers(Tag, DeadlineRegister, &'a dyn Members),
     /// As `Members`, for a hash. Peers get only this replica's count of a field that has nothing
     /// but counts.
     OwnCounts(Tag, DeadlineRegister, &'a Compact<Field>),
@@ -75,6 +77,16 @@ impl DecodedState<'_> {
             }
             DecodedState::Key(key) => key.max_stamp(),
             DecodedState::Patch(patch) => patch.stamp,
+        }
+    }
+
+    /// Whether the state has increments of `writer` that were not reset.
+    pub fn has_counts_of(&self, writer: Replica) -> bool {
+        match self {
+            DecodedState::Plain(plain) => plain.counted.is_some() && plain.replica == writer,
+            DecodedState::Count(count) => count.cells.iter().any(|(by, _)| *by == writer),
+            DecodedState::Members(.., delta) => delta.has_counts_of(writer),
+            other => Key::default().is_behind_on(writer, &other.to_key()),
         }
     }
 

@@ -56,6 +56,10 @@ impl Encoder {
                 self.only_collection(*id, deadline, members.kind());
                 members.encode_delta(self);
             }
+            Delta::AllMembers(id, deadline, members) => {
+                self.only_collection(*id, deadline, members.kind());
+                members.encode_all(self);
+            }
             Delta::OwnCounts(id, deadline, fields) => {
                 self.only_collection(*id, deadline, Kind::Hash);
                 fields.encode_own_counts(self);

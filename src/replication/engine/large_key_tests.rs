@@ -136,9 +136,9 @@ fn a_snapshot_has_a_key_that_is_too_large_for_a_block() {
         write(&saved, value);
         let (state, name) = (saved.states().get(0, NAME).expect("a key"), Name::from_slice(NAME));
         let (mut saving, mut blocks) = (Saving::new(Stamp::NEVER), Vec::new());
-        assert!(!saving.push(0, &name, &state, &[]));
-        for part in Saving::parts(&state) {
-            assert!(saving.push(0, &name, &part, &[]));
+        assert!(!saving.push(0, &name, &headcount_crdt::Delta::Key(&state), &[]));
+        for part in Saving::parts(&headcount_crdt::Delta::Key(&state)) {
+            assert!(saving.push(0, &name, &headcount_crdt::Delta::Key(&part), &[]));
             blocks.push(saving.take());
         }
         // Blocks are loaded in any order.

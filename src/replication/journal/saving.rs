@@ -59,16 +59,16 @@ impl Saving {
     /// Adds the state of a key. `stable` has the deadline tags of its causally stable generations.
     /// Returns false if the state is too large, so that its [`Saving::parts`] have to be added.
     #[must_use]
-    pub fn push(&mut self, db: u16, name: &Name, state: &Key, stable: &[Tag]) -> bool {
+    pub fn push(&mut self, db: u16, name: &Name, state: &Delta<'_>, stable: &[Tag]) -> bool {
         if !stable.is_empty() {
             self.stable.push(ExpiredKey::new(db, name.clone(), stable.iter().copied()));
         }
-        self.deltas.try_push(db, name, &Delta::Key(state))
+        self.deltas.try_push(db, name, state)
     }
 
     /// Splits a state that is too large for a block.
-    pub fn parts(state: &Key) -> Vec<Key> {
-        crate::wire::batch::parts(&Delta::Key(state))
+    pub fn parts(state: &Delta<'_>) -> Vec<Key> {
+        crate::wire::batch::parts(state)
     }
 
     /// Size of the states since the last block.
@@ -96,7 +96,12 @@ mod tests {
     #[test]
     fn stable_generations_leave_the_memory_with_their_block() {
         let mut saving = Saving::new(Stamp::NEVER);
-        assert!(saving.push(0, &Name::from_slice(b"key"), &Key::default(), &[Tag::NEVER]));
+        assert!(saving.push(
+            0,
+            &Name::from_slice(b"key"),
+            &Delta::Key(&Key::default()),
+            &[Tag::NEVER]
+        ));
         assert_eq!([(); 2].map(|()| saving.take().stable.is_some()), [true, false]);
     }
 }

@@ -3,7 +3,7 @@
 use crate::key::KeyRef;
 use crate::table::{Keyspace, lock_number, shard_count};
 use headcount_base::{Name, Tag};
-use headcount_crdt::Key;
+use headcount_crdt::{Delta, Key};
 
 /// Number of keys that are read under one lock.
 const AT_ONCE: usize = 64;
@@ -25,41 +25,43 @@ impl Saver<'_> {
     /// Reads all keys of one part of a database, a few at a time under a shared lock. `sink` gets
     /// each key's whole state, and the deadline tags of its causally stable generations. A large
     /// collection comes in several states, which have to be merged.
+    ///
+    /// `sink` gets small states while their shard is locked, so it must not block for those. It can
+    /// leave such work to `pause`, which is called after each few states, without a lock.
     pub fn save<E>(
         self,
         db: u16,
         part: u32,
-        mut sink: impl FnMut(&Name, &Key, &[Tag]) -> Result<(), E>,
+        mut sink: impl FnMut(&Name, &Delta<'_>, &[Tag]) -> Result<(), E>,
+        mut pause: impl FnMut() -> Result<(), E>,
     ) -> Result<(), E> {
         let Some(shard) = self.keyspace.shards_in_use(db).get(part as usize) else { return Ok(()) };
         let names: Vec<Name> = shard.read().iter().map(|entry| entry.name.clone()).collect();
-        let mut states = Vec::new();
+        let (mut copies, me) = (Vec::new(), || self.keyspace.me());
         for names in names.chunks(AT_ONCE) {
-            {
-                let shard = self.keyspace.shard(lock_number(db, part)).read();
-                for name in names {
-                    let key = KeyRef::new(db, name);
-                    // If the key is gone by now, the log has recorded its removal.
-                    let Some(entry) = shard.find(key.hash, name) else { continue };
-                    let (state, next) =
-                        match entry.part_from(None, MEMBERS_AT_ONCE, self.keyspace.me()) {
-                            Some((first, next)) => (first, Some(next)),
-                            None => (entry.to_full_key(self.keyspace.me()), None),
-                        };
-                    states.push((
-                        name,
-                        state,
-                        shard.stable_deadlines_of(key.hash, self.keyspace.me()),
-                        next,
-                    ));
+            let shard = self.keyspace.shard(lock_number(db, part)).read();
+            for name in names {
+                let key = KeyRef::new(db, name);
+                // If the key is gone by now, the log has recorded its removal.
+                let Some(entry) = shard.find(key.hash, name) else { continue };
+                let stable = shard.stable_deadlines_of(key.hash, me());
+                if entry.is_small() {
+                    entry.with_whole_state(me(), |state| sink(name, state, &stable))?;
+                } else if let Some((first, next)) = entry.part_from(None, MEMBERS_AT_ONCE, me()) {
+                    copies.push((name, first, stable, Some(next)));
+                } else {
+                    copies.push((name, entry.to_full_key(me()), stable, None));
                 }
             }
-            for (name, state, stable, next) in states.drain(..) {
-                sink(name, &state, &stable)?;
+            drop(shard);
+            pause()?;
+            for (name, state, stable, next) in copies.drain(..) {
+                let mut pass = |state: &Key, stable: &[Tag]| {
+                    sink(name, &Delta::Key(state), stable).and_then(|()| pause())
+                };
+                pass(&state, &stable)?;
                 if let Some(next) = next {
-                    self.save_members(KeyRef::new(db, name), next, &mut |state| {
-                        sink(name, state, &[])
-                    })?;
+                    self.save_members(KeyRef::new(db, name), next, &mut |state| pass(state, &[]))?;
                 }
             }
         }

@@ -43,6 +43,7 @@ mod stats;
 mod trim_horizons;
 mod unflushed;
 mod watched;
+mod whole_state;
 mod write_signal;
 
 pub(crate) use change::{Cause, Change};

@@ -29,8 +29,6 @@ use std::sync::{Arc, Weak};
 const MOMENTS_MAX: usize = 4;
 /// Memory that a copy takes besides its bytes: its place in a list, and the allocator's rounding.
 const COPY_BYTES: u64 = 32;
-/// A collection with more members is copied, so that its shard is not locked while it is encoded.
-const BORROWED_MEMBERS_MAX: usize = 512;
 
 /// The state that a key had at the moment of a backup, as peers would get it.
 pub struct MomentState<'a> {
@@ -50,15 +48,7 @@ impl MomentState<'_> {
     /// Passes the state to `sink`, in the form that is cheapest to encode.
     pub fn with_delta(&self, sink: impl FnOnce(&Delta<'_>)) {
         match &self.source {
-            StateSource::Entry(entry) => {
-                if let Some(plain) = entry.plain(self.me) {
-                    sink(&Delta::Plain(plain));
-                } else if let Some(count) = entry.count(self.me) {
-                    sink(&Delta::Count(&count));
-                } else {
-                    sink(&Delta::Key(&entry.to_key(self.me)));
-                }
-            }
+            StateSource::Entry(entry) => entry.with_whole_state(self.me, sink),
             StateSource::Key(key) => sink(&Delta::Key(key)),
         }
     }
@@ -114,10 +104,7 @@ impl Moment {
     fn read<'s>(&self, shard: &'s Shard, position: usize) -> Option<(&'s Name, StateSource<'s>)> {
         let entry = shard.at(position)?;
         entry.seen(self.me, self.now_ms)?;
-        let is_small =
-            entry.state.members().is_none_or(|it| it.known_len() <= BORROWED_MEMBERS_MAX);
-        let is_unexpired = entry.first_expiry_ms() > self.now_ms && !entry.has_superseded();
-        if is_small && is_unexpired && entry.is_compact() {
+        if entry.is_small() && entry.first_expiry_ms() > self.now_ms {
             return Some((&entry.name, StateSource::Entry(entry)));
         }
         let stable = shard.stable_deadlines_of(hash_name(&entry.name), self.me);

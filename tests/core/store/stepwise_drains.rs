@@ -4,7 +4,7 @@
 use crate::support::drains::Drains;
 use headcount_base::{Name, Replica, Stamp, Tag};
 use headcount_crdt::wire::{Decoder, Encoder};
-use headcount_crdt::{Key, KeyDelta, MemberDeadline};
+use headcount_crdt::{Delta, KeyDelta, MemberDeadline};
 use headcount_store::{ChangeHistory, KeyRef, Keyspace, LoadedState, Missing, Mode, SetEdit};
 use std::collections::BTreeSet;
 use std::convert::Infallible;
@@ -107,15 +107,15 @@ fn a_snapshot_has_a_large_set_in_several_states() {
     keyspace.drain_deltas(&mut |_, _, _| {});
     let mut states = 0;
     for part in 0..keyspace.saver().parts() {
-        let load = |name: &Name, state: &Key, _: &[Tag]| -> Result<(), Infallible> {
+        let load = |name: &Name, state: &Delta<'_>, _: &[Tag]| -> Result<(), Infallible> {
             states += 1;
             // Others can change the set between two steps.
             add(&keyspace, MEMBERS + states..MEMBERS + states + 1);
-            let delta = KeyDelta::State(state.clone().into());
+            let delta = KeyDelta::State(state.to_key().expect("a state").into());
             loaded.loader().load(&[LoadedState { key: KeyRef::new(0, name), delta }], NOW_MS);
             Ok(())
         };
-        let Ok(()) = keyspace.saver().save(0, part, load);
+        let Ok(()) = keyspace.saver().save(0, part, load, || Ok(()));
     }
     assert!(states > 4, "it was saved at once");
     // The log has what has changed since the snapshot began.

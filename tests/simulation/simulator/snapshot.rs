@@ -83,13 +83,18 @@ impl Snapshot {
     }
 
     fn save(&mut self, saving: &mut Saving, keyspace: &Keyspace, db: u16, part: u32) -> bool {
-        let saved = keyspace.saver().save(db, part, |name, state, stable| {
-            assert!(saving.push(db, name, state, stable), "a key that is too large");
-            match saving.bytes() >= BLOCK_BYTES {
-                true => self.add_states(saving.take()).then_some(()).ok_or(()),
-                false => Ok(()),
-            }
-        });
+        let saved = keyspace.saver().save(
+            db,
+            part,
+            |name, state, stable| {
+                assert!(saving.push(db, name, state, stable), "a key that is too large");
+                match saving.bytes() >= BLOCK_BYTES {
+                    true => self.add_states(saving.take()).then_some(()).ok_or(()),
+                    false => Ok(()),
+                }
+            },
+            || Ok(()),
+        );
         saved.is_ok()
     }
 

@@ -2,7 +2,7 @@
 //! them.
 
 use headcount_base::{Name, Replica, Tag, UnixMs};
-use headcount_crdt::Key;
+use headcount_crdt::Delta;
 use headcount_replication::JournalReplay;
 use headcount_replication::batch::EncodedStates;
 use headcount_replication::replay::merge;
@@ -56,10 +56,15 @@ pub fn is_a_state(keyspace: &Keyspace) {
     for db in keyspace.databases_in_use() {
         assert!(db < DATABASES || is_hidden(db), "a database that is not there");
         for part in 0..keyspace.saver().parts() {
-            let saved = keyspace.saver().save(db, part, |name: &Name, _: &Key, _: &[Tag]| {
-                names.push((db, name.clone()));
-                Ok::<(), Infallible>(())
-            });
+            let saved = keyspace.saver().save(
+                db,
+                part,
+                |name: &Name, _: &Delta<'_>, _: &[Tag]| {
+                    names.push((db, name.clone()));
+                    Ok::<(), Infallible>(())
+                },
+                || Ok(()),
+            );
             saved.expect("it cannot fail");
         }
     }
