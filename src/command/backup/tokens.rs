@@ -104,6 +104,6 @@ fn checked(call: &Call<'_, '_>, name: &[u8], payload: &[u8]) -> Result<Payload, 
     if !is_valid {
         return Err(BAD_PAYLOAD);
     }
-    check_not_ahead(call, &payload)?;
+    check_not_ahead(call, payload.state.max_stamp())?;
     Ok(payload)
 }

@@ -2,10 +2,11 @@
 
 use super::restore::BAD_FORMAT;
 use crate::CommandError;
-use headcount_crdt::{StreamPart, validate_part};
+use headcount_crdt::{DecodedState, Kind, StreamPart, validate_part};
 use headcount_rdb::{read_payload, state_in, write_payload};
 use headcount_replication::{Payload, PayloadError};
 use headcount_store::Value;
+use std::borrow::Cow;
 
 /// Reads the value of a payload. Returns `None` if neither Redis nor Valkey has written it. Fails
 /// if the payload is damaged, or its type does not exist in Headcount.
@@ -42,16 +43,24 @@ fn is_valid(value: &Value) -> bool {
     !names.is_empty() && names.windows(2).all(|pair| pair[0] != pair[1])
 }
 
-/// Reads the state that [`write()`] has put after a value, or that is the whole payload, as it
-/// always is in f80affc. Fails if the bytes are damaged, or contain no state that this version can
-/// read.
-pub(crate) fn read_state(payload: &[u8]) -> Result<Payload, PayloadError> {
-    let opened = match state_in(payload) {
-        Some(state) => Payload::decode(&state)?,
-        None => Payload::decode(payload)?,
-    };
-    for stream in opened.state.generations().iter().filter_map(|it| it.members::<StreamPart>()) {
-        stream.validate()?;
+/// Returns the state that [`write()`] has put after a value, or else the whole payload, which is
+/// the state in backups and in f80affc.
+pub(crate) fn encoded_state(payload: &[u8]) -> Cow<'_, [u8]> {
+    state_in(payload).map_or(Cow::Borrowed(payload), Cow::Owned)
+}
+
+/// Reads an [`encoded_state`]. Fails if the bytes are damaged, or contain no state that this
+/// version can read.
+pub(crate) fn read_state(encoded: &[u8]) -> Result<Payload<DecodedState<'_>>, PayloadError> {
+    let mut opened = Payload::decode_shape(encoded)?;
+    // A stream is validated, and so merged, as a whole key.
+    if matches!(&opened.state, DecodedState::Members(.., it) if it.kind() == Kind::Stream) {
+        opened = opened.map(|state| state.into_key().into());
+    }
+    if let DecodedState::Key(key) = &opened.state {
+        for stream in key.generations().iter().filter_map(|it| it.members::<StreamPart>()) {
+            stream.validate()?;
+        }
     }
     Ok(opened)
 }

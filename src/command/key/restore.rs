@@ -6,6 +6,7 @@ use crate::table::{Command, Flags, KeySpec, Route};
 use crate::{Args, Call, CommandError};
 use headcount_base::Replica;
 use headcount_base::number::parse_i64;
+use headcount_crdt::DecodedState;
 use headcount_node::clock::unix_ms;
 use headcount_replication::{Loss, NotAdmitted, Payload, PayloadError};
 use headcount_resp::KnownError;
@@ -140,7 +141,7 @@ fn restore_key(call: &mut Call<'_, '_>, options: RestoreKeyOptions) -> Result<()
         && call.node.engine().is_some_and(|it| it.collected.has_lost(payload, Loss::Unstated))
     {
         // A payload that cannot be merged still overwrites the key.
-        let _ = merge_payload(call, Payload::clone(payload), Loss::Unstated);
+        let _ = merge_payload(call, Payload::clone(payload).map(Into::into), Loss::Unstated);
     }
     let from_ms = if options.absolute { 0 } else { call.now_ms() };
     let expires_at_ms = (ttl_ms > 0).then(|| from_ms.saturating_add(ttl_ms));
@@ -170,7 +171,8 @@ enum Dumped {
 
 impl Dumped {
     fn open(bytes: &[u8]) -> Result<Dumped, CommandError> {
-        match redis_payload::read_state(bytes) {
+        let encoded = redis_payload::encoded_state(bytes);
+        match redis_payload::read_state(&encoded).map(|it| it.map(DecodedState::into_key)) {
             Ok(payload) => Ok(Dumped::Payload(Box::new(payload))),
             Err(PayloadError::Malformed(_)) => Err(BAD_FORMAT),
             // The value in Redis's format is read even if a newer version has written the state.
@@ -210,8 +212,8 @@ fn merge(call: &mut Call<'_, '_>, loss: Loss) -> Result<(), CommandError> {
     if call.integer(2)? != 0 {
         return Err(MERGED_TTL);
     }
-    let payload = checked(redis_payload::read_state(&call.args[3]))?;
-    merge_payload(call, payload, loss)?;
+    let encoded = redis_payload::encoded_state(call.args.get(3).unwrap_or_default());
+    merge_payload(call, checked(redis_payload::read_state(&encoded))?, loss)?;
     call.keys.notify(EventClasses::GENERIC, "restore", call.key(1));
     call.reply.ok();
     Ok(())
@@ -219,12 +221,12 @@ fn merge(call: &mut Call<'_, '_>, loss: Loss) -> Result<(), CommandError> {
 
 fn merge_payload(
     call: &mut Call<'_, '_>,
-    payload: Payload,
+    payload: Payload<DecodedState<'_>>,
     loss: Loss,
 ) -> Result<(), CommandError> {
     let key = call.key(1);
     let engine = call.node.engine().ok_or(NEEDS_TOMBSTONES)?;
-    check_not_ahead(call, &payload)?;
+    check_not_ahead(call, payload.state.max_stamp())?;
     engine.collected.merge(call.keys, key, payload, loss, engine.now()).map_err(|why| match why {
         NotMerged::NoTombstones => NEEDS_TOMBSTONES,
         NotMerged::Ahead(writer) if writer == call.node.keyspace.me() => AHEAD_OF_SELF,

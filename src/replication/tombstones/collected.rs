@@ -16,7 +16,7 @@ use crate::caller::Now;
 use crate::wire::vector::{covers, join};
 use crate::wire::{Payload, PayloadOrigin, VersionVector, ViewEntry};
 use headcount_base::{MonoMs, NodeId, Replica};
-use headcount_crdt::GcCycle;
+use headcount_crdt::{DecodedState, GcCycle};
 use headcount_store::{BackupState, KeyRef, Keys, MERGING_MS, NotMerged};
 use parking_lot::Mutex;
 use std::collections::VecDeque;
@@ -81,18 +81,18 @@ impl GcRecord {
     ///
     /// # Errors
     /// The payload was not merged, and nothing has changed.
-    pub fn merge(
+    pub fn merge<'s>(
         &self,
         keys: &mut Keys<'_>,
         key: KeyRef<'_>,
-        payload: Payload,
+        payload: Payload<impl Into<DecodedState<'s>>>,
         loss: Loss,
         now: Now,
     ) -> Result<(), NotMerged<NotAdmitted>> {
         let has_lost = self.has_lost(&payload, loss);
         let Payload { origin, state, read_ms } = payload;
         let backup = BackupState {
-            state,
+            state: state.into(),
             read_ms: read_ms.get(),
             received_there: &|writer| self.0.lock().backups.received_there(&origin, writer),
             received_here: &|writer| self.0.lock().backups.received_here(&origin, read_ms, writer),
@@ -108,7 +108,7 @@ impl GcRecord {
     }
 
     /// Whether this node's group has lost its data since the payload was written.
-    pub fn has_lost(&self, payload: &Payload, loss: Loss) -> bool {
+    pub fn has_lost<S>(&self, payload: &Payload<S>, loss: Loss) -> bool {
         let inner = self.0.lock();
         let is_known = |(node, incarnation): &(NodeId, u64)| {
             let found = inner.view.binary_search_by_key(node, |entry| entry.node);

@@ -43,7 +43,7 @@ pub(crate) struct Survivors {
 impl Survivors {
     /// Whether this node's group has lost its data since the payload was written. If one of its
     /// running nodes was a member then, the answer is no, whatever the sender says.
-    pub(crate) fn have_lost(&self, payload: &Payload, loss: Loss) -> bool {
+    pub(crate) fn have_lost<S>(&self, payload: &Payload<S>, loss: Loss) -> bool {
         let was_member =
             |it: &LiveNode| payload.origin.met.contains(&(it.writer.node_id(), it.incarnation));
         let has_survivor = self.nodes.iter().any(|node| node.is_in_my_group && was_member(node));

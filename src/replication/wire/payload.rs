@@ -1,7 +1,7 @@
 //! The payload of one key, as DUMP returns it and RESTORE takes it. docs/design/backup.md describes
 //! every byte.
 
-use super::vector::VersionVector;
+use super::vector::{VersionVector, raise};
 use headcount_base::codec::Malformed;
 use headcount_base::{NodeId, Replica, Stamp, UnixMs};
 use headcount_crdt::wire::{Decoder, Encoder};
@@ -13,13 +13,30 @@ const MAGIC: &[u8; 4] = b"HCKY";
 const VERSION: u8 = 1;
 const CHECKSUM_BYTES: usize = 4;
 
-/// The whole state of a key, and its origin.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Payload {
+/// The whole state of a key, and its origin. The state is a [`Key`] or a [`DecodedState`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Payload<S = Key> {
     /// The wall clock when the state was read, in Unix milliseconds.
     pub read_ms: UnixMs,
     pub origin: PayloadOrigin,
-    pub state: Key,
+    pub state: S,
+}
+
+impl Default for Payload {
+    fn default() -> Payload {
+        Payload {
+            read_ms: UnixMs::default(),
+            origin: PayloadOrigin::default(),
+            state: Key::default(),
+        }
+    }
+}
+
+impl<S> Payload<S> {
+    /// Converts the state to another form.
+    pub fn map<T>(self, convert: impl FnOnce(S) -> T) -> Payload<T> {
+        Payload { read_ms: self.read_ms, origin: self.origin, state: convert(self.state) }
+    }
 }
 
 /// The version vectors and members of the node that wrote a payload. It is empty if that node had
@@ -89,15 +106,18 @@ impl Payload {
     /// # Errors
     /// The bytes are damaged, or this version cannot read them.
     pub fn decode(bytes: &[u8]) -> Result<Payload, PayloadError> {
-        let mut decoder = open(bytes)?;
-        let (holds, may) = (read_vector(&mut decoder)?, read_vector(&mut decoder)?);
-        let met = (0..decoder.varint()?).map(|_| read_member(&mut decoder));
-        let origin = PayloadOrigin { holds, may, met: met.collect::<Result<_, _>>()? };
-        let state = decoder.key()?;
-        Ok(Payload { read_ms: close(&decoder)?, origin, state })
+        read(bytes, Decoder::key)
     }
 
-    /// Decodes only the time and the state, and builds no [`Key`] for the common shapes.
+    /// As [`Payload::decode`], but builds no [`Key`] for the common shapes.
+    ///
+    /// # Errors
+    /// The bytes are damaged, or this version cannot read them.
+    pub fn decode_shape(bytes: &[u8]) -> Result<Payload<DecodedState<'_>>, PayloadError> {
+        read(bytes, Decoder::state)
+    }
+
+    /// As [`Payload::decode_shape`], but skips the origin.
     ///
     /// # Errors
     /// The bytes are damaged, or this version cannot read them.
@@ -110,6 +130,18 @@ impl Payload {
         let state = decoder.state()?;
         Ok((close(&decoder)?, state))
     }
+}
+
+fn read<'a, S>(
+    bytes: &'a [u8],
+    read_state: impl FnOnce(&mut Decoder<'a>) -> Result<S, Malformed>,
+) -> Result<Payload<S>, PayloadError> {
+    let mut decoder = open(bytes)?;
+    let (holds, may) = (read_vector(&mut decoder)?, read_vector(&mut decoder)?);
+    let met = (0..decoder.varint()?).map(|_| read_member(&mut decoder));
+    let origin = PayloadOrigin { holds, may, met: met.collect::<Result<_, _>>()? };
+    let state = read_state(&mut decoder)?;
+    Ok(Payload { read_ms: close(&decoder)?, origin, state })
 }
 
 /// Verifies the checksum and the version, and returns a decoder of what they enclose.
@@ -136,7 +168,12 @@ fn close(decoder: &Decoder<'_>) -> Result<UnixMs, Malformed> {
 }
 
 fn read_vector(decoder: &mut Decoder<'_>) -> Result<VersionVector, Malformed> {
-    (0..decoder.varint()?).map(|_| read_batch(decoder)).collect()
+    let mut vector = VersionVector::new();
+    for _ in 0..decoder.varint()? {
+        let (batch_log, seq) = read_batch(decoder)?;
+        raise(&mut vector, batch_log, seq);
+    }
+    Ok(vector)
 }
 
 fn read_batch(decoder: &mut Decoder<'_>) -> Result<(Replica, u64), Malformed> {

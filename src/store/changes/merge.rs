@@ -171,7 +171,12 @@ impl Keyspace {
 
     /// Whether a state cannot be merged in place, whichever form its entry has.
     #[inline]
-    fn needs_whole_key(&self, shard: &Shard, key: KeyRef<'_>, theirs: &DecodedState<'_>) -> bool {
+    pub(super) fn needs_whole_key(
+        &self,
+        shard: &Shard,
+        key: KeyRef<'_>,
+        theirs: &DecodedState<'_>,
+    ) -> bool {
         let needs_more = match theirs {
             DecodedState::Members(.., MembersDelta::List(_)) => self.history.chunks_lists(),
             DecodedState::Members(.., delta) => has_tokens(key, delta),

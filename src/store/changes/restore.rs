@@ -1,14 +1,14 @@
 //! Merges a state from a backup, for RESTORE … MERGE.
 
-use crate::forms::{Entry, State};
+use crate::forms::{Entry, MergeContext, State};
 use crate::key::KeyRef;
-use crate::scope::Keys;
+use crate::scope::{Keys, Notice};
 use headcount_base::{Replica, Stamp};
-use headcount_crdt::{FoldChange, GcCycle, Key, Received, Tombstones};
+use headcount_crdt::{DecodedState, FoldChange, GcCycle, Key, Received, Tombstones};
 
 /// The state of a key in a backup.
 pub struct BackupState<'a> {
-    pub state: Key,
+    pub state: DecodedState<'a>,
     /// The Unix time at which the state was read.
     pub read_ms: u64,
     /// How much the node of the backup had received of what this node has of a writer.
@@ -21,7 +21,12 @@ impl BackupState<'_> {
     /// A state of whose node nothing is known.
     pub fn new(state: Key, read_ms: u64) -> Self {
         let unknown = &|_| Received::Some;
-        BackupState { state, read_ms, received_there: unknown, received_here: unknown }
+        BackupState {
+            state: state.into(),
+            read_ms,
+            received_there: unknown,
+            received_here: unknown,
+        }
     }
 }
 
@@ -60,10 +65,20 @@ impl Restorer<'_, '_> {
         admits: impl FnOnce(GcCycle) -> Result<(), E>,
     ) -> Result<(), NotMerged<E>> {
         let (keyspace, now_ms) = (self.keys.keyspace, self.keys.now_ms);
-        let BackupState { state: mut theirs, read_ms, received_there, received_here } = backup;
+        let BackupState { state, read_ms, received_there, received_here } = backup;
         if !keyspace.history.keeps_invisible_entries() {
             return Err(NotMerged::NoTombstones);
         }
+        let mut writers = writers.iter().copied().chain([keyspace.me()]);
+        if let Some(entry) = self.new_entry(key, &state) {
+            admits(self.keys.shard_mut(key).collected).map_err(NotMerged::NotAdmitted)?;
+            let ahead = writers.find(|writer| state.has_counts_of(*writer));
+            ahead.map_or(Ok(()), |writer| Err(NotMerged::Ahead(writer)))?;
+            self.note_merge(state.max_stamp());
+            self.keys.insert(key, entry, Notice::ALL);
+            return Ok(());
+        }
+        let mut theirs = state.into_key();
         // Expired generations are invisible anyway. Other nodes may have created new ones with the
         // same ids since, which would expire if the old ones were merged.
         theirs.drop_generations(|generation| generation.is_past(now_ms));
@@ -71,7 +86,6 @@ impl Restorer<'_, '_> {
             return Ok(());
         }
         let mine = self.keys.states().whole(key).unwrap_or_default();
-        let mut writers = writers.iter().copied().chain([keyspace.me()]);
         let ahead = writers.find(|writer| mine.is_behind_on(*writer, &theirs));
         match (admits(self.keys.shard_mut(key).collected), ahead) {
             (Ok(()), None) => {
@@ -92,6 +106,30 @@ impl Restorer<'_, '_> {
         }
     }
 
+    /// Returns the entry for a key of which this node has nothing, with all of it unsent. Returns
+    /// `None` unless the state is visible, and can be merged in place as that of a peer.
+    fn new_entry(&mut self, key: KeyRef<'_>, state: &DecodedState<'_>) -> Option<Entry> {
+        let (keyspace, now_ms) = (self.keys.keyspace, self.keys.now_ms);
+        let shard = self.keys.shard_mut(key);
+        if shard.find(key.hash, key.name).is_some() || keyspace.needs_whole_key(shard, key, state) {
+            return None;
+        }
+        let (me, tombstones, has_peers) =
+            (keyspace.me(), keyspace.tombstones(), keyspace.has_peers());
+        let mut entry = Entry::new(key.name, State::NOTHING);
+        let context = MergeContext { me, now_ms, tombstones, has_peers, is_new: true };
+        entry.merge_in_place(state, &context)?;
+        entry.kind(now_ms)?;
+        entry.state.members_mut().into_iter().for_each(|it| it.mark_all_unsent(tombstones));
+        entry.usage.begin(keyspace.access_clock.time(now_ms));
+        Some(entry)
+    }
+
+    fn note_merge(&self, max_stamp: Stamp) {
+        self.keys.keyspace.observe(max_stamp);
+        self.keys.keyspace.history.note_merged_backup(self.keys.now_ms);
+    }
+
     /// Merges a state that was admitted, and marks the whole key to be sent to peers.
     fn merge_marked(&mut self, key: KeyRef<'_>, theirs: &Key, supersede: FoldChange<'_>) {
         let (keyspace, now_ms) = (self.keys.keyspace, self.keys.now_ms);
@@ -100,9 +138,8 @@ impl Restorer<'_, '_> {
             let entry = Entry::new(key.name, State::whole(Key::default()));
             self.keys.shard_mut(key).insert(key.hash, entry);
         }
-        keyspace.observe(theirs.max_stamp());
+        self.note_merge(theirs.max_stamp());
         keyspace.tokens().note_merged_repeats(key, theirs);
-        keyspace.history.note_merged_backup(now_ms);
         let stable = self.keys.shard_mut(key).stable_deadlines_of(key.hash, keyspace.me());
         self.keys.change(key, |entry, write| {
             let mut mine = entry.take_key(keyspace.me());

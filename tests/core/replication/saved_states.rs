@@ -31,7 +31,9 @@ fn merge(
 ) -> Result<(), NotMerged<NotAdmitted>> {
     let (key, collected) = (KeyRef::new(0, name), node.engine.handles().collected);
     let mut keys = node.keyspace.open(key, Mode::Exclusive, at(ms).wall_ms.get());
-    collected.merge(&mut keys, key, payload.clone(), Loss::Unstated, at(ms))
+    let bytes = payload.encode();
+    let payload = Payload::decode_shape(&bytes).expect("a payload");
+    collected.merge(&mut keys, key, payload, Loss::Unstated, at(ms))
 }
 
 fn count_times(node: &Node, name: &[u8], times: u64, ms: u64) {

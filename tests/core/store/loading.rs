@@ -1,6 +1,7 @@
 //! What is read from disk enters the store by faster paths of its own. For all states, in any order
 //! and any number of times, the result must be that of merging them one after the other.
 
+mod backups;
 mod rare_orders;
 
 use crate::support::collecting::Collecting;
@@ -100,10 +101,15 @@ fn sent(steps: &[Step]) -> (Vec<State>, u64) {
                 for (db, part) in (0..DATABASES)
                     .flat_map(|db| (0..nodes[*node].saver().parts()).map(move |part| (db, part)))
                 {
-                    let save = nodes[*node].saver().save(db, part, |name, state, _| {
-                        sent.push((db, name.clone(), state.clone()));
-                        Ok::<(), ()>(())
-                    });
+                    let save = nodes[*node].saver().save(
+                        db,
+                        part,
+                        |name, state, _| {
+                            sent.push((db, name.clone(), state.to_key().expect("a state")));
+                            Ok::<(), ()>(())
+                        },
+                        || Ok(()),
+                    );
                     save.expect("nothing to fail");
                 }
             }

@@ -57,7 +57,7 @@ impl Scenario {
         self.note(format!("a restore through node {home}"));
         for (name, bytes) in backup {
             let node = self.route(home, name)?;
-            let payload = Payload::decode(bytes).map_err(|error| error.to_string())?;
+            let payload = Payload::decode_shape(bytes).map_err(|error| error.to_string())?;
             let collected = self.world.process(node).engine.handles().collected;
             let now = self.world.now(node);
             let merged = self.world.with_key(node, name, |keys, key| {
