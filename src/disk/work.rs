@@ -9,7 +9,7 @@ use headcount_log::{
 };
 use headcount_node::{CachedConfig, Disk, Node};
 use headcount_replication::{JournalRecord, RecordGroup, ReplicationEngine};
-use headcount_store::DrainExtent;
+use headcount_store::{DrainExtent, allocator};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -224,8 +224,10 @@ impl LogWriterLoop {
         self.disk.reset_growth();
         // The allocator returns what a thread has freed only while that thread allocates. The
         // buffers are freed by the first drain that finds nothing, a second after the last write.
-        if self.unpurged_bytes > UNPURGED_BYTES_MAX && now > self.taken_at + 2 * SECOND {
+        let is_idle = self.unpurged_bytes > UNPURGED_BYTES_MAX && now > self.taken_at + 2 * SECOND;
+        if allocator::take_purge_request() || is_idle {
             self.unpurged_bytes = 0;
+            self.writer.free_spare_room();
             self.node.purge_memory();
         }
         if self.node.cluster.is_none() {

@@ -61,6 +61,10 @@ impl FrameBuffer {
         self.frames.capacity()
     }
 
+    pub(super) fn free_spare_room(&mut self) {
+        self.frames.shrink_to_fit();
+    }
+
     /// Returns whether no written record is waiting for a sync.
     pub(super) fn is_durable(&self) -> bool {
         self.written_bytes == 0

@@ -170,6 +170,11 @@ impl<S: Storage> LogWriter<S> {
         self.frames.capacity_bytes()
     }
 
+    /// Frees the memory that is kept for further records.
+    pub fn free_spare_room(&mut self) {
+        self.frames.free_spare_room();
+    }
+
     /// Returns whether the last write or sync failed. The caller decides when to try again.
     pub fn is_failing(&self) -> bool {
         self.is_failing

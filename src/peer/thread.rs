@@ -10,7 +10,7 @@ use headcount_config::Config;
 use headcount_net::tcp::BindError;
 use headcount_node::{InternalConnector, Node};
 use headcount_replication::PeerRefusal;
-use headcount_store::DrainExtent;
+use headcount_store::{DrainExtent, allocator};
 use std::io;
 use std::net::SocketAddr;
 use std::rc::Rc;
@@ -145,6 +145,9 @@ impl PeerTasks {
     }
 
     fn tick(&mut self) {
+        if allocator::take_purge_request() {
+            allocator::purge();
+        }
         let (dials, due_tunnels) = self.ticker.tick();
         for dial in dials {
             self.tasks.spawn_local(dial::dial(self.shared.clone(), dial.address));

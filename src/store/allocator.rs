@@ -52,19 +52,16 @@ pub fn purge() {
     mimalloc::collect(true);
 }
 
-/// Asks the threads that call [`purge_if_requested`] to purge, which only they can do for their
-/// memory.
+/// Asks the threads that call [`take_purge_request`] to [`purge`], which only they can do for their
+/// memory. A thread that wakes up regularly so needs no timer of its own.
 pub fn request_purges() {
     PURGE_REQUESTS.fetch_add(1, Ordering::Relaxed);
 }
 
-/// Calls [`purge`] once after each [`request_purges`]. A thread that wakes up regularly needs no
-/// timer of its own for this.
-pub fn purge_if_requested() {
+/// Whether [`request_purges`] was called since the last call of this function on this thread.
+pub fn take_purge_request() -> bool {
     let request = PURGE_REQUESTS.load(Ordering::Relaxed);
-    if FOLLOWED_REQUEST.replace(request) != request {
-        purge();
-    }
+    FOLLOWED_REQUEST.replace(request) != request
 }
 
 /// Takes back the blocks that the calling thread has allocated and other threads have freed.
@@ -134,6 +131,15 @@ unsafe impl<A: GlobalAlloc> GlobalAlloc for Counting<A> {
 mod tests {
     use super::*;
     use std::alloc::System;
+
+    #[test]
+    fn each_thread_takes_a_request_for_a_purge_once() {
+        let take_twice = || [take_purge_request(), take_purge_request()];
+        assert_eq!(take_twice(), [false, false]);
+        request_purges();
+        assert_eq!(take_twice(), [true, false]);
+        assert_eq!(std::thread::spawn(take_twice).join().unwrap(), [true, false]);
+    }
 
     #[test]
     fn what_is_given_and_taken_back_is_counted() {
