@@ -14,8 +14,9 @@ use headcount_rdb::Kind;
 use headcount_resp::KnownError;
 use smallvec::SmallVec;
 use std::mem;
+use std::ops::Range;
 
-/// Maximum number of strings that one MSET writes.
+/// Maximum number of strings that one MSET or MSETNX writes.
 const MSET_STRINGS: usize = 64;
 /// Maximum length of a key and its string that are collected for an MSET.
 const MSET_BYTES: usize = 4 * 1024;
@@ -46,7 +47,7 @@ const STRING: CommandRole = CommandRole {
 
 /// Why a command is sent after the reply to another one.
 enum Retry {
-    /// A refused MSET does not say which of its keys is refused, so each gets its own SET.
+    /// Neither MSET nor MSETNX says which of its keys is refused, so each gets its own SET.
     String,
     Fallback,
     /// The server has kept its key. That is no clash if GET returns this string.
@@ -69,8 +70,11 @@ pub(crate) struct KeySender<'l> {
     /// Whether the commands are dropped, after asking whether their keys exist.
     pub(crate) is_check: bool,
     pipeline: Pipeline<CommandRole>,
-    /// The arguments of the next MSET.
-    strings: Vec<Vec<u8>>,
+    /// The keys and strings of the next MSET, one after the other, and the position of each.
+    strings: Vec<u8>,
+    string_positions: Vec<Range<usize>>,
+    /// Whether strings are collected for an MSET. A server that has refused one gets no more.
+    joins_strings: bool,
     retries: CommandBatch<Retry>,
     outcome: KeyOutcome,
     /// Whether commands for the current key are dropped, because the server already has the key.
@@ -89,6 +93,8 @@ impl<'l> KeySender<'l> {
             is_check: settings.is_check,
             pipeline: Pipeline::default(),
             strings: Vec::new(),
+            string_positions: Vec::new(),
+            joins_strings: !settings.is_check,
             retries: CommandBatch::default(),
             outcome: KeyOutcome::default(),
             is_skipping: false,
@@ -110,7 +116,6 @@ impl<'l> KeySender<'l> {
         begins: bool,
     ) -> Result<(), ImportError> {
         self.make_room()?;
-        self.end_mset();
         for (at, command) in commands.iter().enumerate() {
             let (key_at, members) = (command.name.split(' ').count(), command.members);
             let is_first = begins && at == 0;
@@ -128,15 +133,20 @@ impl<'l> KeySender<'l> {
         string: &[u8],
         deadline_ms: Option<i64>,
     ) -> Result<(), ImportError> {
+        if self.is_check && self.existing != ExistingKeys::Refuse {
+            return Ok(());
+        }
         self.make_room()?;
-        if deadline_ms.is_none() && self.replaces() && key.len() + string.len() <= MSET_BYTES {
-            self.strings.extend([key.to_vec(), string.to_vec()]);
-            if self.strings.len() >= 2 * MSET_STRINGS {
+        if deadline_ms.is_none() && self.joins_strings && key.len() + string.len() <= MSET_BYTES {
+            for word in [key, string] {
+                self.string_positions.push(self.strings.len()..self.strings.len() + word.len());
+                self.strings.extend_from_slice(word);
+            }
+            if self.string_positions.len() >= 2 * MSET_STRINGS {
                 self.end_mset();
             }
             return Ok(());
         }
-        self.end_mset();
         let mut digits = itoa::Buffer::new();
         let mut words: SmallVec<&[u8], 6> = SmallVec::new();
         words.extend([&b"SET"[..], key, string]);
@@ -166,6 +176,7 @@ impl<'l> KeySender<'l> {
 
     /// Sends all commands and waits for their replies.
     pub(crate) fn finish(&mut self) -> Result<(), ImportError> {
+        self.end_mset();
         self.send()?;
         self.settle()
     }
@@ -176,11 +187,14 @@ impl<'l> KeySender<'l> {
         Ok(ask(self.runner, command)?)
     }
 
+    /// Adds the command for the collected strings, which must not come between those of one key.
     fn end_mset(&mut self) {
-        if !self.strings.is_empty() {
-            let (name, args) = (&b"MSET"[..], mem::take(&mut self.strings));
-            let words: Vec<_> = [name].into_iter().chain(args.iter().map(Vec::as_slice)).collect();
+        if !self.string_positions.is_empty() {
+            let name = if self.replaces() { &b"MSET"[..] } else { b"MSETNX" };
+            let args = self.string_positions.drain(..).map(|at| &self.strings[at]);
+            let words: Vec<_> = [name].into_iter().chain(args).collect();
             self.pipeline.filling.push(STRING, &words);
+            self.strings.clear();
         }
     }
 
@@ -190,7 +204,6 @@ impl<'l> KeySender<'l> {
 
     /// Sends the current batch and reads the replies of the previous one.
     fn send(&mut self) -> Result<(), ImportError> {
-        self.end_mset();
         if self.is_check {
             return self.count_existing();
         }
@@ -207,8 +220,17 @@ impl<'l> KeySender<'l> {
         let batch = self.pipeline.take_in_flight();
         self.read_replies(&batch)?;
         // The retries may come between the commands of a large collection.
-        let (retries, outcome) = (mem::take(&mut self.retries), mem::take(&mut self.outcome));
-        let mut refused = None;
+        let outcome = mem::take(&mut self.outcome);
+        while !self.retries.is_empty() {
+            self.retry()?;
+        }
+        self.outcome = outcome;
+        Ok(())
+    }
+
+    /// Runs the retries. That of a string may call for a comparison.
+    fn retry(&mut self) -> Result<(), ImportError> {
+        let (retries, mut refused) = (mem::take(&mut self.retries), None);
         for ((retry, words), reply) in retries.iter().zip(retries.run(self.runner)?) {
             let key = words.at(1);
             match (retry, reply) {
@@ -216,7 +238,7 @@ impl<'l> KeySender<'l> {
                     self.summary.import(Kind::String, 0);
                 }
                 (Retry::Compare(_), _) => self.summary.kept += 1,
-                (Retry::String, reply) => self.record(&STRING, key, &reply)?,
+                (Retry::String, reply) => self.record_or_compare(&STRING, words, &reply)?,
                 (_, Reply::Error(text)) if KnownError::UnknownCommand.matches(&text) => {
                     self.summary.skip("reference to a deleted entry".to_owned());
                 }
@@ -227,35 +249,57 @@ impl<'l> KeySender<'l> {
                 _ => {}
             }
         }
-        self.outcome = outcome;
         Ok(())
     }
 
     fn read_replies(&mut self, batch: &CommandBatch<CommandRole>) -> Result<(), ImportError> {
         for (role, words) in batch.iter() {
             let (key, reply) = (words.at(role.key_at), receive(self.runner)?);
-            if words.at(0) == b"MSET" {
-                let is_refused = matches!(&reply, Reply::Error(text) if !is_lasting(text));
-                for [key, string] in words.all()[1..].as_chunks().0 {
-                    match is_refused {
-                        true => self.retries.push(Retry::String, &[b"SET", key, string]),
-                        false => self.record(role, key, &reply)?,
-                    }
-                }
+            if words.at(0).starts_with(b"MSET") {
+                self.record_mset(&words.all()[1..], &reply)?;
             } else if let Some(fallback) =
                 role.fallback.as_ref().filter(|_| has_missed_entry(&reply))
             {
                 self.retries.push(Retry::Fallback, &fallback.words(key));
                 self.record(role, key, &Reply::Integer(0))?;
-            } else if (&reply, self.existing) == (&Reply::Null, ExistingKeys::Refuse)
-                && let Some(string) = lasting_string(role, words)
-            {
-                self.retries.push(Retry::Compare(string.to_vec()), &[b"GET", key]);
             } else {
-                self.record(role, key, &reply)?;
+                self.record_or_compare(role, words, &reply)?;
             }
         }
         Ok(())
+    }
+
+    /// Counts the strings of an MSET or MSETNX, or retries them if it has written none.
+    fn record_mset(&mut self, args: &[&[u8]], reply: &Reply) -> Result<(), ImportError> {
+        let is_refused = matches!(reply, Reply::Error(text) if !is_lasting(text));
+        self.joins_strings &= !is_refused;
+        let words = if self.replaces() { 3 } else { 4 };
+        for [key, string] in args.as_chunks().0 {
+            match is_refused || matches!(reply, Reply::Integer(0)) {
+                true => {
+                    self.retries.push(Retry::String, &[&b"SET"[..], *key, *string, b"NX"][..words])
+                }
+                false => self.record(&STRING, key, reply)?,
+            }
+        }
+        Ok(())
+    }
+
+    /// As [`KeySender::record`], but a string that the server has kept is compared first.
+    fn record_or_compare(
+        &mut self,
+        role: &CommandRole,
+        words: CommandWords<'_>,
+        reply: &Reply,
+    ) -> Result<(), ImportError> {
+        let key = words.at(role.key_at);
+        if matches!((reply, self.existing), (Reply::Null, ExistingKeys::Refuse))
+            && let Some(string) = lasting_string(role, words)
+        {
+            self.retries.push(Retry::Compare(string.to_vec()), &[b"GET", key]);
+            return Ok(());
+        }
+        self.record(role, key, reply)
     }
 
     /// Counts what the reply to a command means for its key.
@@ -294,7 +338,7 @@ impl<'l> KeySender<'l> {
     /// Drops the current batch, and counts those of its keys that an import would refuse to
     /// replace.
     fn count_existing(&mut self) -> Result<(), ImportError> {
-        let batch = mem::take(&mut self.pipeline.filling);
+        let batch = self.pipeline.filling.take();
         if self.existing != ExistingKeys::Refuse {
             return Ok(());
         }
@@ -320,7 +364,7 @@ impl<'l> KeySender<'l> {
     }
 
     /// Removes the commands for existing collections from the current batch. Strings need no such
-    /// check, because they are written with `SET … NX`.
+    /// check, because they are written with MSETNX or `SET … NX`.
     fn skip_existing(&mut self) -> Result<(), ImportError> {
         let batch = mem::take(&mut self.pipeline.filling);
         let is_checked = |role: &CommandRole| role.is_first && role.kind != Kind::String;
@@ -377,69 +421,4 @@ fn lasting_string<'w>(role: &CommandRole, words: CommandWords<'w>) -> Option<&'w
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use std::collections::VecDeque;
-    use std::io;
-
-    /// A server with prepared replies.
-    struct PreparedReplies(VecDeque<Reply>);
-
-    impl CommandRunner for PreparedReplies {
-        fn send(&mut self, _: &[u8]) -> io::Result<()> {
-            Ok(())
-        }
-
-        fn receive(&mut self) -> io::Result<Reply> {
-            self.0.pop_front().ok_or_else(|| io::ErrorKind::UnexpectedEof.into())
-        }
-    }
-
-    /// An MSET does not say which of its keys is refused.
-    #[test]
-    fn strings_of_a_refused_mset_are_written_one_by_one() {
-        let refusal = Reply::Error(b"NOPERM No permissions to access a key".to_vec());
-        let done = Reply::Simple(b"OK".to_vec());
-        let mut runner = PreparedReplies([refusal.clone(), done, refusal].into());
-        let mut sender = KeySender::new(&mut runner, &ImportSettings::default());
-        for key in [b"one", b"two"] {
-            sender.add_string(key, b"text", None).expect("room");
-        }
-        sender.finish().expect("all replies");
-        assert_eq!(sender.summary.keys(), 1);
-        assert_eq!(sender.summary.problems().as_deref(), Some("1 key not imported"));
-    }
-
-    #[test]
-    fn a_key_that_may_exist_in_an_unreachable_group_is_not_overwritten() {
-        for code in ["CLUSTERDOWN", "UNAVAILABLE", "UNKNOWN"] {
-            let failure = Reply::Error(format!("{code} no answer").into_bytes());
-            let mut runner = PreparedReplies([failure, Reply::Integer(1)].into());
-            let keeping = ImportSettings { existing: ExistingKeys::Keep, ..Default::default() };
-            let mut sender = KeySender::new(&mut runner, &keeping);
-            sender.add(Kind::Set, b"key", &[KeyCommand::new("SADD", ["a"])], true).expect("room");
-            sender.mark_last();
-            let error = sender.finish().expect_err("the import stops");
-            assert!(error.to_string().contains(code), "{error}");
-        }
-    }
-
-    /// In files of KeyDB the deadlines of members come after their key.
-    #[test]
-    fn a_key_with_a_refused_deadline_is_not_imported() {
-        let refusal = Reply::Error(b"ERR invalid expire time".to_vec());
-        let replies = [Reply::Integer(0), Reply::Integer(1), refusal.clone(), refusal];
-        let mut runner = PreparedReplies(replies.into());
-        let mut sender = KeySender::new(&mut runner, &ImportSettings::default());
-        for (names, begins) in [(["UNLINK", "SADD"], true), (["PEXPIREMEMBERAT"; 2], false)] {
-            let commands = names.map(|name| KeyCommand::new(name, ["a"]));
-            sender.add(Kind::Set, b"key", &commands, begins).expect("room");
-            if begins {
-                sender.mark_last();
-            }
-        }
-        sender.finish().expect("all replies");
-        assert_eq!(sender.summary.keys(), 0);
-        assert_eq!(sender.summary.problems().as_deref(), Some("1 key not imported"));
-    }
-}
+mod tests;

@@ -44,6 +44,16 @@ impl<T> CommandBatch<T> {
         })
     }
 
+    /// Takes all commands, and leaves room for a batch like this one.
+    pub(crate) fn take(&mut self) -> CommandBatch<T> {
+        let next = CommandBatch {
+            bytes: Vec::with_capacity(self.bytes.capacity().min(2 * FULL_BYTES)),
+            words: Vec::with_capacity(self.words.capacity()),
+            commands: Vec::with_capacity(self.commands.capacity()),
+        };
+        mem::replace(self, next)
+    }
+
     pub(crate) fn tags(&self) -> impl Iterator<Item = &T> {
         self.commands.iter().map(|(tag, _)| tag)
     }
@@ -122,7 +132,7 @@ impl<T> Pipeline<T> {
         runner: &mut dyn CommandRunner,
     ) -> Result<CommandBatch<T>, RemoteError> {
         self.filling.send(runner)?;
-        Ok(mem::replace(&mut self.in_flight, mem::take(&mut self.filling)))
+        Ok(mem::replace(&mut self.in_flight, self.filling.take()))
     }
 
     /// Returns the batch that was sent last. No reply is outstanding once the caller has received

@@ -328,7 +328,7 @@ impl Restore {
     /// Completes the previous batch, and sends the current one.
     fn send_filled(&mut self) -> Result<(), BackupError> {
         self.settle()?;
-        let batch = std::mem::take(&mut self.filling);
+        let batch = self.filling.take();
         self.send(batch)
     }
 
