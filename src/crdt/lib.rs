@@ -93,9 +93,9 @@ pub(crate) use replica_map::ReplicaMap;
 pub use score::{Score, ScoreRule, SortedSet};
 pub use set::Set;
 pub use stream::{
-    ChunkSize, ConsumerActivity, ConsumerGroup, Delivered, EntryId, GroupProgress, Ledger,
-    NodeLedger, PartKind, PartName, PendingEntry, PlainPart, Stream, StreamEntry, StreamPart,
-    TokenSettings, fields, put_fields, validate_part,
+    ChunkSize, ConsumerActivity, ConsumerGroup, Delivered, EntryFields, EntryId, GroupProgress,
+    Ledger, NodeLedger, PartKind, PartName, PendingEntry, PlainPart, Stream, StreamEntry,
+    StreamPart, TokenSettings, fields, put_fields, validate_part,
 };
 pub use string_patch::StringPatch;
 pub use string_value::StringValue;

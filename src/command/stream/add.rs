@@ -44,7 +44,7 @@ struct Added {
 
 pub(super) fn xadd(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let options = XaddOptions::parse(call.args, call.session.execution.is_own)?;
-    let trim = options.trim.finish(&call.node.config())?;
+    let trim = options.trim.finish(call.node)?;
     if options.fields.len() < 2 || options.fields.len() % 2 == 1 {
         return Err(CommandError::arity("xadd"));
     }

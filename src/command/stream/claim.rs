@@ -7,7 +7,7 @@ use super::reply::{reply_entry, reply_id};
 use crate::{Args, Call, CommandError};
 use headcount_base::Name;
 use headcount_base::number::parse_i64;
-use headcount_crdt::{PartName, PendingEntry};
+use headcount_crdt::{ConsumerGroup, PartName, PendingEntry, Stream};
 use headcount_resp::ReplyWriter;
 use headcount_store::{EntryId, Missing, StreamEdit};
 
@@ -37,7 +37,8 @@ struct Claim<'a> {
 /// The result of trying to claim an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ClaimOutcome {
-    Claimed,
+    /// The entry goes to the consumer. It was delivered this often before.
+    Claimed { count: u64 },
     /// Another consumer has the entry, which has not been idle for long enough.
     Kept,
     /// The entry was deleted, so nobody has to acknowledge it any more.
@@ -64,28 +65,27 @@ impl<'a> Claim<'a> {
         })
     }
 
-    fn run(&self, stream: &mut StreamEdit<'_>, id: EntryId) -> ClaimOutcome {
-        let count = {
-            let view = stream.view();
-            let group = view.all().group(self.group);
-            let pending = group.as_ref().and_then(|group| group.pending_entry(id));
-            if !self.takes_deleted && view.all().series().find(id).is_none() {
-                None
-            } else {
-                let is_idle = |of: &PendingEntry| {
-                    let idle_ms = self.now_ms.saturating_sub(of.delivered_ms);
-                    of.is_returned() || idle_ms >= self.idle_ms
-                };
-                match pending {
-                    Some(of) if is_idle(&of) => Some(of.count),
-                    None if self.force => Some(1),
-                    _ => return ClaimOutcome::Kept,
-                }
-            }
+    /// Decides on an entry, which is `pending` or not, and may no longer exist.
+    fn decide(&self, pending: Option<&PendingEntry>, exists: bool) -> ClaimOutcome {
+        let is_idle = |of: &PendingEntry| {
+            of.is_returned() || self.now_ms.saturating_sub(of.delivered_ms) >= self.idle_ms
         };
+        match (pending, exists || self.takes_deleted) {
+            (Some(_), false) => ClaimOutcome::Deleted,
+            (Some(of), true) if is_idle(of) => ClaimOutcome::Claimed { count: of.count },
+            (None, true) if self.force => ClaimOutcome::Claimed { count: 1 },
+            _ => ClaimOutcome::Kept,
+        }
+    }
+
+    /// Carries out a decision on an entry. Returns whether that has gone to the consumer.
+    fn apply(&self, stream: &mut StreamEdit<'_>, id: EntryId, outcome: ClaimOutcome) -> bool {
         let part = PartName::Pending { group: self.group, id };
-        let Some(count) = count else {
-            return if stream.drop_part(part) { ClaimOutcome::Deleted } else { ClaimOutcome::Kept };
+        let ClaimOutcome::Claimed { count } = outcome else {
+            if outcome == ClaimOutcome::Deleted {
+                stream.drop_part(part);
+            }
+            return false;
         };
         let count = self
             .count
@@ -97,16 +97,44 @@ impl<'a> Claim<'a> {
             count,
         };
         stream.put(part, &pending.to_body());
-        ClaimOutcome::Claimed
+        true
     }
 
-    fn reply(&self, reply: &mut ReplyWriter<'_>, stream: &StreamEdit<'_>, ids: &[EntryId]) {
+    /// Claims an entry if possible, and returns whether it has gone to the consumer.
+    fn run(&self, stream: &mut StreamEdit<'_>, id: EntryId) -> bool {
+        let outcome = {
+            let view = stream.view();
+            let pending = view.all().pending_entry(self.group, id);
+            self.decide(pending.as_ref(), view.all().series().find(id).is_some())
+        };
+        self.apply(stream, id, outcome)
+    }
+
+    /// Decides on the pending entries of XAUTOCLAIM from an id on, until `count` of them change.
+    /// Returns these, and the id at which the next command continues.
+    fn scan(
+        &self,
+        stream: &Stream,
+        group: &ConsumerGroup<'_>,
+        from: EntryId,
+        count: usize,
+    ) -> (Vec<(EntryId, ClaimOutcome)>, EntryId) {
+        let (mut ids, mut find) =
+            (group.pending_ids(from..=EntryId::MAX), stream.series().finder());
+        let looked_at = ids.by_ref().take(count.saturating_mul(LOOKS_PER_CLAIM));
+        let outcomes = looked_at
+            .map(|id| (id, self.decide(group.pending_entry(id).as_ref(), find(id).is_some())));
+        let changes = outcomes.filter(|(_, it)| *it != ClaimOutcome::Kept).take(count).collect();
+        (changes, ids.next().unwrap_or_default())
+    }
+
+    fn reply(&self, reply: &mut ReplyWriter<'_>, stream: &Stream, ids: &[EntryId]) {
         reply.array(ids.len());
-        let view = stream.view();
+        let mut find = stream.series().finder();
         for id in ids {
-            match view.all().series().find(*id) {
-                Some(entry) if !self.only_ids => reply_entry(reply, &entry),
-                _ => reply_id(reply, *id),
+            match (!self.only_ids).then(|| find(*id)).flatten() {
+                Some(entry) => reply_entry(reply, entry.fields()),
+                None => reply_id(reply, *id),
             }
         }
     }
@@ -132,14 +160,9 @@ pub(super) fn xclaim(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         if let Some(last) = last {
             raise(stream, claim.group, last);
         }
-        let is_new = touch(stream, claim.group, claim.consumer, claim.now_ms, false);
-        let claimed: Vec<EntryId> =
-            ids.into_iter().filter(|id| claim.run(stream, *id) == ClaimOutcome::Claimed).collect();
-        if !claimed.is_empty() {
-            touch(stream, claim.group, claim.consumer, claim.now_ms, true);
-        }
-        claim.reply(reply, stream, &claimed);
-        is_new
+        let claimed: Vec<EntryId> = ids.into_iter().filter(|id| claim.run(stream, *id)).collect();
+        claim.reply(reply, stream.view().all(), &claimed);
+        touch(stream, claim.group, claim.consumer, claim.now_ms, !claimed.is_empty())
     })?;
     if is_new.flatten() == Some(true) {
         notify(call, "xgroup-createconsumer", key);
@@ -213,40 +236,28 @@ pub(super) fn xautoclaim(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         }
     }
     let key = call.key(1);
-    if call.keys.stream(key)?.is_none_or(|stream| !stream.all().has_group(claim.group)) {
-        return Err(no_group(key.name, claim.group, ""));
+    let missing = || no_group(key.name, claim.group, "");
+    let view = call.keys.stream(key)?.ok_or_else(missing)?;
+    let group = view.all().group(claim.group).ok_or_else(missing)?;
+    let (changes, next) = claim.scan(view.all(), &group, from, count);
+    let ids = |are_deleted: bool| -> Vec<EntryId> {
+        let is_meant = |it: &&(_, ClaimOutcome)| (it.1 == ClaimOutcome::Deleted) == are_deleted;
+        changes.iter().filter(is_meant).map(|(id, _)| *id).collect()
+    };
+    let (claimed, deleted) = (ids(false), ids(true));
+    call.reply.array(3);
+    reply_id(&mut call.reply, next);
+    claim.reply(&mut call.reply, view.all(), &claimed);
+    call.reply.array(deleted.len());
+    deleted.iter().for_each(|id| reply_id(&mut call.reply, *id));
+    if changes.is_empty() && view.all().note_poll(claim.group, claim.consumer, claim.now_ms) {
+        return Ok(());
     }
-    let reply = &mut call.reply;
+    drop(group);
+    drop(view);
     let is_new = call.keys.edit_stream(key, Missing::Skip, |stream| {
-        let looks = count.saturating_mul(LOOKS_PER_CLAIM);
-        let pending: Vec<EntryId> = {
-            let view = stream.view();
-            let group = view.all().group(claim.group)?;
-            let pending = group.pending(from..=EntryId::MAX);
-            pending.take(looks.saturating_add(1)).map(|(id, _)| id).collect()
-        };
-        let is_new = touch(stream, claim.group, claim.consumer, claim.now_ms, false);
-        let (mut claimed, mut deleted, mut looked) = (Vec::new(), Vec::new(), 0);
-        for id in pending.iter().take(looks) {
-            if claimed.len() + deleted.len() == count {
-                break;
-            }
-            looked += 1;
-            match claim.run(stream, *id) {
-                ClaimOutcome::Claimed => claimed.push(*id),
-                ClaimOutcome::Deleted => deleted.push(*id),
-                ClaimOutcome::Kept => {}
-            }
-        }
-        if !claimed.is_empty() {
-            touch(stream, claim.group, claim.consumer, claim.now_ms, true);
-        }
-        reply.array(3);
-        reply_id(reply, pending.get(looked).copied().unwrap_or_default());
-        claim.reply(reply, stream, &claimed);
-        reply.array(deleted.len());
-        deleted.iter().for_each(|id| reply_id(reply, *id));
-        is_new
+        changes.iter().for_each(|(id, outcome)| _ = claim.apply(stream, *id, *outcome));
+        touch(stream, claim.group, claim.consumer, claim.now_ms, !claimed.is_empty())
     })?;
     if is_new.flatten() == Some(true) {
         notify(call, "xgroup-createconsumer", key);

@@ -59,6 +59,14 @@ pub(super) fn consume(
         .ok_or_else(|| no_group(key.name, &reader.group, " in XREADGROUP with GROUP option"))
 }
 
+/// Whether a consumer that asks for new entries gets none, and its attempt needs no write.
+pub(super) fn polls_in_vain(keys: &Keys<'_>, stream: &Stream, reader: &BlockedConsumer) -> bool {
+    let is_done = |group: ConsumerGroup<'_>| group.deliverable(keys.gap_cycle()).next().is_none();
+    reader.claims_after_ms.is_none()
+        && stream.group(&reader.group).is_some_and(is_done)
+        && stream.note_poll(&reader.group, &reader.consumer, keys.now_ms())
+}
+
 /// Updates the consumer's seen time, and its active time if it was `active`. Returns whether it is
 /// new, or `None` if there is no such consumer group.
 pub(super) fn touch(
@@ -71,7 +79,11 @@ pub(super) fn touch(
     let known = {
         let view = stream.view();
         let all = view.all();
-        all.has_group(group).then(|| all.consumer(group, consumer))?
+        all.has_group(group).then_some(())?;
+        if !active && all.note_poll(group, consumer, now_ms) {
+            return Some(false);
+        }
+        all.consumer(group, consumer)
     };
     let mut activity = known.unwrap_or_default();
     activity.seen_ms = now_ms;
@@ -110,7 +122,7 @@ fn deliver(
         for entry in &entries {
             match reader.claims_after_ms {
                 Some(_) => reply_delivered_entry(reply, entry, [0, 0]),
-                None => reply_entry(reply, entry),
+                None => reply_entry(reply, entry.fields()),
             }
         }
         let claimed: Vec<(EntryId, PendingEntry)> =
@@ -182,10 +194,11 @@ fn redeliver(
         let mut again: Vec<_> = mine.take(count).collect();
         reply.array(again.len());
         found = again.len();
+        let mut find = view.all().series().finder();
         again.retain(|(id, _)| {
-            let entry = view.all().series().find(*id);
+            let entry = find(*id);
             match &entry {
-                Some(entry) => reply_entry(reply, entry),
+                Some(entry) => reply_entry(reply, entry.fields()),
                 None => {
                     reply.array(2);
                     reply_id(reply, *id);

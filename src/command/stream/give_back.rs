@@ -96,7 +96,7 @@ impl XnackOptions {
         let delivered = {
             let view = stream.view();
             let is_there = || view.all().series().find(id).is_some();
-            match view.all().group(group).and_then(|group| group.pending_entry(id)) {
+            match view.all().pending_entry(group, id) {
                 Some(of) => of.count,
                 None if self.force && is_there() => 0,
                 None => return false,

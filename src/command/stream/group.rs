@@ -5,7 +5,7 @@ use super::ids::parse_bound;
 use super::notify;
 use crate::{Args, Call, CommandError, subcommand_refused};
 use headcount_base::number::parse_i64;
-use headcount_crdt::{Delivered, GroupProgress, PartKind, PartName};
+use headcount_crdt::{Delivered, GroupProgress, PartName};
 use headcount_store::{EntryId, Missing, StreamEdit};
 
 const NO_STREAM: CommandError = CommandError::fixed(
@@ -119,13 +119,7 @@ pub(super) fn set_id(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 pub(super) fn destroy(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let (key, group) = (call.key(2), call.args.get(3).unwrap_or_default());
     let destroyed = edit(call, |stream| {
-        let kinds = [PartKind::Progress, PartKind::Consumer, PartKind::Pending];
-        let names: Vec<_> = {
-            let view = stream.view();
-            let index = view.all().index();
-            let names = |kind| index.with_prefix(&PartName::prefix(kind, Some(group))).cloned();
-            kinds.into_iter().flat_map(names).collect()
-        };
+        let names = stream.view().all().names_in_group(group);
         let is_there = stream.drop_part(PartName::Group { group });
         names.iter().for_each(|name| _ = stream.remove(name));
         is_there

@@ -79,7 +79,7 @@ pub(super) fn stream(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
             let mut entry = |name: &str, entry: Option<StreamEntry<'_>>| {
                 reply.bulk(name.as_bytes());
                 match entry {
-                    Some(entry) => reply_entry(reply, &entry),
+                    Some(entry) => reply_entry(reply, entry.fields()),
                     None => reply.null(),
                 }
             };
@@ -93,7 +93,7 @@ pub(super) fn stream(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 fn describe(reply: &mut ReplyWriter<'_>, stream: &Stream) {
     let length = stream.length();
     let nodes = length.div_ceil(NODE_ENTRIES) as u64;
-    let first = stream.first_and_last().map_or(EntryId::MIN, |[first, _]| first.id());
+    let first = stream.series().first().unwrap_or_default();
     field(reply, "length", length as u64);
     field(reply, "radix-tree-keys", nodes);
     field(reply, "radix-tree-nodes", nodes + 1);
@@ -106,8 +106,8 @@ fn describe(reply: &mut ReplyWriter<'_>, stream: &Stream) {
 /// Writes entries, and all consumer groups with their consumers.
 fn list(reply: &mut ReplyWriter<'_>, stream: &Stream, count: usize) {
     reply.bulk(b"entries");
-    let entries: Vec<_> = stream.entries_in(EntryId::MIN..=EntryId::MAX).take(count).collect();
-    reply_entries(reply, &entries);
+    let entries = stream.entries_in(EntryId::MIN..=EntryId::MAX).take(count);
+    reply_entries(reply, entries.map(|entry| entry.fields()));
     reply.bulk(b"groups");
     let groups: Vec<ConsumerGroup<'_>> = stream.groups().collect();
     reply.array(groups.len());

@@ -91,16 +91,14 @@ pub(super) fn xpending(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 /// Replies with the number of pending entries, their first and last id, and the consumers that have
 /// them.
 fn summarize(reply: &mut ReplyWriter<'_>, group: &ConsumerGroup<'_>) {
-    let mut all = group.pending(EntryId::MIN..=EntryId::MAX);
     reply.array(4);
     reply.integer(group.pending_count() as i64);
-    let Some((first, _)) = all.next() else {
+    let Some(ends) = group.pending_ends() else {
         reply.null();
         reply.null();
         return reply.null_array();
     };
-    reply_id(reply, first);
-    reply_id(reply, all.next_back().map_or(first, |(last, _)| last));
+    ends.into_iter().for_each(|id| reply_id(reply, id));
     let consumers: Vec<_> = group.pending_by_consumer().collect();
     reply.array(consumers.len());
     for (consumer, count) in consumers {

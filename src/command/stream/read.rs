@@ -28,9 +28,10 @@ pub(super) fn range(call: &mut Call<'_, '_>, reverse: bool) -> Result<(), Comman
         call.reply.null_array();
         return Ok(());
     }
-    let (entries, count) = (stream.all().entries_in(range), count.unwrap_or(usize::MAX));
-    let entries: Vec<_> =
-        if reverse { entries.rev().take(count).collect() } else { entries.take(count).collect() };
-    reply_entries(&mut call.reply, &entries);
+    let (entries, count) = (stream.entries_in(range), count.unwrap_or(usize::MAX));
+    match reverse {
+        true => reply_entries(&mut call.reply, entries.rev().take(count)),
+        false => reply_entries(&mut call.reply, entries.take(count)),
+    };
     Ok(())
 }

@@ -12,7 +12,7 @@ use super::ids::parse_id;
 use super::notify;
 use crate::{Call, CommandError};
 use headcount_base::number::parse_i64;
-use headcount_crdt::{Ledger, PartKind, PartName};
+use headcount_crdt::Ledger;
 use headcount_store::{EntryId, Missing, StreamEdit};
 
 const BELOW_DELETED: CommandError = CommandError::fixed(
@@ -76,8 +76,7 @@ fn set_totals(
         return stream.edit_ledger(|own| own.ledger = Ledger { last, max_deleted, ..own.ledger });
     }
     // One ledger replaces those of all nodes.
-    let prefix = PartName::prefix(PartKind::Ledger, None);
-    let ledgers: Vec<_> = stream.view().all().index().with_prefix(&prefix).cloned().collect();
+    let ledgers = stream.view().all().ledger_names();
     ledgers.iter().for_each(|name| _ = stream.remove(name));
     stream.edit_ledger(|own| own.ledger = Ledger { last, max_deleted, deleted });
 }

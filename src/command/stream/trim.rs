@@ -5,9 +5,9 @@ use super::nodes::NodeLimits;
 use super::notify;
 use crate::{Args, Call, CommandError};
 use headcount_base::number::parse_i64;
-use headcount_config::Config;
 use headcount_crdt::Stream;
-use headcount_store::{EntryId, Missing, StreamEdit};
+use headcount_node::Node;
+use headcount_store::{EntryId, Missing, StreamEdit, StreamView};
 
 const TWO_THRESHOLDS: CommandError = CommandError::fixed(
     "ERR syntax error, MAXLEN and MINID options at the same time are not compatible",
@@ -106,13 +106,13 @@ impl TrimOptions {
     }
 
     /// Returns how to trim, if that was asked for.
-    pub(crate) fn finish(&self, config: &Config) -> Result<Option<Trim>, CommandError> {
+    pub(crate) fn finish(&self, node: &Node) -> Result<Option<Trim>, CommandError> {
         match (self.threshold, self.limit) {
             (None, Some(limit)) if limit > 0 => Err(NO_THRESHOLD),
             (None, _) => Ok(None),
             (Some(_), Some(_)) if !self.is_approximate => Err(EXACT_LIMIT),
             (Some(threshold), limit) => {
-                let nodes = self.is_approximate.then(|| NodeLimits::of(config));
+                let nodes = self.is_approximate.then(|| NodeLimits::of(&node.config()));
                 let limit = limit.or(nodes.map(NodeLimits::default_limit));
                 let limit = limit.filter(|limit| *limit > 0).unwrap_or(usize::MAX);
                 Ok(Some(Trim { threshold, nodes, limit }))
@@ -131,7 +131,7 @@ pub(super) fn xtrim(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     while at < call.args.len() {
         at += options.take(call.args.from(at))?.ok_or(CommandError::SYNTAX)?;
     }
-    let trim = options.finish(&call.node.config())?.ok_or(NOTHING_TO_DO)?;
+    let trim = options.finish(call.node)?.ok_or(NOTHING_TO_DO)?;
     let key = call.key(1);
     let references = options.references.unwrap_or_default();
     let trimmed =
@@ -152,7 +152,7 @@ impl Trim {
         {
             return 0;
         }
-        let ids = self.removed(stream.view().all(), references);
+        let ids = self.removed(&stream.view(), references);
         if references == References::Delete {
             ids.iter().for_each(|id| stream.drop_references(*id));
         }
@@ -161,18 +161,18 @@ impl Trim {
 
     /// Returns the ids of the entries to be removed: the oldest ones, except for those that groups
     /// need if `references` protects them.
-    fn removed(&self, stream: &Stream, references: References) -> Vec<EntryId> {
+    fn removed(&self, stream: &StreamView<'_>, references: References) -> Vec<EntryId> {
         let is_protected = references == References::Acknowledged;
-        let last = if is_protected { stream.last_read_by_all() } else { EntryId::MAX };
-        let ids = stream.entries_in(EntryId::MIN..=last).map(|entry| entry.id());
+        let last = if is_protected { stream.all().last_read_by_all() } else { EntryId::MAX };
+        let ids = stream.entries_in(EntryId::MIN..=last).map(|entry| entry.id);
         let ids = ids.take_while(|id| !matches!(self.threshold, Threshold::Id(min) if *id >= min));
         let excess = match self.threshold {
             Threshold::Length(max) => stream.length().saturating_sub(max),
             Threshold::Id(_) => ids.clone().take(self.limit).count(),
         };
         let count =
-            self.nodes.map_or(excess, |it| self.approximate(stream, it, excess, references));
-        ids.filter(|id| !is_protected || !stream.is_needed(*id)).take(count).collect()
+            self.nodes.map_or(excess, |it| self.approximate(stream.all(), it, excess, references));
+        ids.filter(|id| !is_protected || !stream.all().is_needed(*id)).take(count).collect()
     }
 
     /// Returns how many of `excess` entries Redis would remove with `~`. It begins no node that

@@ -1,6 +1,6 @@
 //! XREAD and XREADGROUP, which can wait for new entries.
 
-use super::consume::{ConsumerRead, consume, no_group};
+use super::consume::{ConsumerRead, consume, no_group, polls_in_vain};
 use super::ids::parse_id;
 use super::notify;
 use super::reply::reply_entries;
@@ -9,12 +9,13 @@ use crate::{Args, Call, CommandError};
 use headcount_base::Name;
 use headcount_base::number::parse_i64;
 use headcount_config::KeyLevel;
-use headcount_crdt::StreamEntry;
+use headcount_crdt::EntryFields;
 use headcount_node::Node;
 use headcount_resp::{Protocol, ReplyWriter};
 use headcount_store::{
     BlockedConsumer, BlockedOperation, BlockedRead, EntryId, KeyRef, Keys, Waiter,
 };
+use smallvec::SmallVec;
 use std::sync::atomic::Ordering;
 
 const IN_XREADGROUP: &str = " in XREADGROUP with GROUP option";
@@ -31,6 +32,8 @@ const NEGATIVE_IDLE_TIME: CommandError =
     CommandError::fixed("ERR min-idle-time must be a positive integer");
 /// Minimum interval at which a blocked client searches for entries to claim while there are none.
 const LOOKS_EVERY_MS: u64 = 100;
+/// The room that is reserved for the entries of one stream, which is enough for a few.
+const FOUND_BYTES: usize = 1 << 10;
 const NEGATIVE_TIMEOUT: CommandError = CommandError::fixed("ERR timeout is negative");
 
 /// Where a client begins to read a stream.
@@ -42,6 +45,8 @@ enum Start {
     /// `+`: with the last entry.
     Last,
     Consumer(ConsumerRead),
+    /// `>`, if the consumer group is known to have no new entries.
+    Drained,
 }
 
 struct XreadOptions<'a> {
@@ -55,21 +60,12 @@ struct XreadOptions<'a> {
 /// Implements XREAD, and XREADGROUP if `by_group` is set.
 pub(super) fn xread(call: &mut Call<'_, '_>, by_group: bool) -> Result<(), CommandError> {
     let options = XreadOptions::parse(call.args, by_group)?;
-    let db = call.session.db;
-    let mut starts = Vec::with_capacity(options.keys.len());
-    for (name, id) in options.keys.iter().zip(options.ids.iter()) {
-        let key = KeyRef::new(db, name);
-        let stream = call.keys.stream(key)?;
-        if let Some(reader) = &options.reader
-            && !stream.is_some_and(|stream| stream.all().has_group(&reader.group))
-        {
-            return Err(no_group(name, &reader.group, IN_XREADGROUP));
-        }
-        starts.push(Start::parse(id, by_group)?);
-    }
+    let (db, mut starts) = (call.session.db, options.starts(call)?);
     let (mut found, mut streams) = (Vec::new(), 0);
-    for (name, start) in options.keys.iter().zip(&mut starts) {
+    let wanted = options.keys.iter().zip(&mut starts);
+    for (name, start) in wanted.filter(|(_, start)| **start != Start::Drained) {
         let (key, from) = (KeyRef::new(db, name), found.len());
+        found.reserve(FOUND_BYTES);
         let mut reply = ReplyWriter::new(&mut found, call.reply.protocol());
         begin_stream(&mut reply, name);
         let entries = match (*start, &options.reader) {
@@ -85,7 +81,7 @@ pub(super) fn xread(call: &mut Call<'_, '_>, by_group: bool) -> Result<(), Comma
                 let seen = start.resolve(call.node, call.keys, key)?;
                 *start = Start::After(seen);
                 with_unseen(call.node, call.keys, key, seen, options.count, |entries| {
-                    reply_entries(&mut reply, entries);
+                    reply_entries(&mut reply, entries)
                 })?
             }
         };
@@ -148,31 +144,23 @@ fn goes_by_id(node: &Node, key: KeyRef<'_>) -> bool {
 }
 
 /// Calls `visit` with up to `count` entries that follow the last one that the client has seen, if
-/// there are any, and returns their number.
+/// there may be any. Returns their number, which `visit` has to count.
 fn with_unseen(
     node: &Node,
     keys: &Keys<'_>,
     key: KeyRef<'_>,
     seen: EntryId,
     count: Option<usize>,
-    visit: impl FnOnce(&[StreamEntry<'_>]),
+    visit: impl FnOnce(&mut dyn Iterator<Item = EntryFields<'_>>) -> usize,
 ) -> Result<usize, CommandError> {
     let Some(stream) = keys.stream(key)? else { return Ok(0) };
-    let has_late = stream.all().index().has_late();
-    if stream.last_id() <= seen && !has_late {
-        return Ok(0);
-    }
     let count = count.unwrap_or(usize::MAX);
-    let entries: Vec<_> = if has_late && goes_by_id(node, key) {
-        let Some(first) = seen.next() else { return Ok(0) };
-        stream.all().entries_in(first..=EntryId::MAX).take(count).collect()
-    } else {
-        stream.all().entries_after(seen).take(count).collect()
-    };
-    if !entries.is_empty() {
-        visit(&entries);
+    if stream.has_late() && !goes_by_id(node, key) {
+        let entries = stream.all().entries_after(seen).take(count);
+        return Ok(visit(&mut entries.map(|entry| entry.fields())));
     }
-    Ok(entries.len())
+    let Some(first) = seen.next().filter(|_| seen < stream.last_id()) else { return Ok(0) };
+    Ok(visit(&mut stream.entries_in(first..=EntryId::MAX).take(count)))
 }
 
 /// Whether a blocked client can be served from a key, if only with an error.
@@ -185,7 +173,7 @@ pub(crate) fn has_new_entries(
 ) -> bool {
     let Ok(Some(stream)) = keys.stream(key) else { return read.reader.is_some() };
     let Some(reader) = &read.reader else {
-        return matches!(with_unseen(node, keys, key, seen_of(read, key), Some(1), |_| {}), Ok(1));
+        return with_unseen(node, keys, key, seen_of(read, key), Some(1), |it| it.count()) == Ok(1);
     };
     let Some(group) = stream.all().group(&reader.group) else { return true };
     if group.deliverable(keys.gap_cycle()).next().is_some() {
@@ -263,16 +251,18 @@ impl Start {
     ) -> Result<EntryId, CommandError> {
         let end = || match keys.stream(key)? {
             None => Ok(EntryId::MIN),
-            Some(stream) if goes_by_id(node, key) => Ok(stream.last_id()),
+            Some(stream) if !stream.has_late() || goes_by_id(node, key) => Ok(stream.last_id()),
             Some(stream) => Ok(stream.all().last_arrival()),
         };
         match self {
             Start::After(seen) => Ok(seen),
-            Start::End | Start::Consumer(_) => end(),
+            Start::End | Start::Consumer(_) | Start::Drained => end(),
             Start::Last => {
                 let stream = keys.stream(key)?;
-                let last = stream.as_ref().and_then(|stream| stream.all().first_and_last());
-                match last.and_then(|[_, last]| last.id().previous()) {
+                let last = stream
+                    .as_ref()
+                    .and_then(|it| it.entries_in(EntryId::MIN..=EntryId::MAX).next_back());
+                match last.and_then(|last| last.id.previous()) {
                     Some(before) => Ok(before),
                     None => end(),
                 }
@@ -282,14 +272,34 @@ impl Start {
 }
 
 impl<'a> XreadOptions<'a> {
+    /// Checks the streams, and returns where the client begins to read each of them.
+    fn starts(&self, call: &Call<'_, '_>) -> Result<SmallVec<Start, 4>, CommandError> {
+        let mut starts = SmallVec::new();
+        for (name, id) in self.keys.iter().zip(self.ids.iter()) {
+            let stream = call.keys.stream(KeyRef::new(call.session.db, name))?;
+            let Some(reader) = &self.reader else {
+                starts.push(Start::parse(id, false)?);
+                continue;
+            };
+            let stream = stream.filter(|stream| stream.all().has_group(&reader.group));
+            let stream = stream.ok_or_else(|| no_group(name, &reader.group, IN_XREADGROUP))?;
+            let start = Start::parse(id, true)?;
+            let is_drained = start == Start::Consumer(ConsumerRead::New)
+                && polls_in_vain(call.keys, stream.all(), reader);
+            starts.push(if is_drained { Start::Drained } else { start });
+        }
+        Ok(starts)
+    }
+
     fn parse(args: Args<'a>, by_group: bool) -> Result<XreadOptions<'a>, CommandError> {
         let (mut count, mut timeout_ms, mut group, mut acknowledges) = (None, None, None, false);
         let mut claims_after_ms = None;
         let mut at = 1;
         loop {
             let rest = args.from(at + 1);
-            let word = args.get(at).ok_or(CommandError::SYNTAX)?.to_ascii_lowercase();
-            match (word.as_slice(), rest.len()) {
+            let mut word = SmallVec::<u8, 8>::from(args.get(at).ok_or(CommandError::SYNTAX)?);
+            word.make_ascii_lowercase();
+            match (&word[..], rest.len()) {
                 (b"block", 1..) => {
                     let timeout = parse_i64(&rest[0]).ok_or(NOT_A_TIMEOUT)?;
                     timeout_ms = Some(u64::try_from(timeout).map_err(|_| NEGATIVE_TIMEOUT)?);

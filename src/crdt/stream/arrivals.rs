@@ -9,11 +9,16 @@
 use super::{EntryId, StreamEntries, StreamEntry};
 use crate::Series;
 use headcount_base::Replica;
+use smallvec::SmallVec;
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::RangeInclusive;
 
 /// The number of latest notes that are kept even if all their entries were deleted, because a
 /// reader may have stopped at one of these entries.
 const EMPTY_NOTES_KEPT: usize = 1_024;
+
+/// After this many late entries, a reader searches for the end of their notes instead of reading on.
+const SKIPPED_MAX: usize = 32;
 
 /// A note on late entries: all entries of one writer within a range of ids, which have arrived
 /// together.
@@ -99,8 +104,8 @@ impl Arrivals {
         let pieces = notes.scan(upto, move |upto, late| {
             let end = late.map_or(EntryId::MAX, |late| late.after);
             let from = std::mem::replace(upto, end).next().filter(|from| *from <= end);
-            let in_order = from.into_iter().flat_map(move |from| entries.range(from..=end));
-            let in_order = in_order.filter(|entry| !self.is_late(entry));
+            let in_order =
+                from.into_iter().flat_map(move |from| self.in_order(from..=end, entries));
             Some(in_order.chain(late.into_iter().flat_map(|it| it.entries(it.first, entries))))
         });
         rest.into_iter().flatten().chain(pieces.flatten())
@@ -156,8 +161,32 @@ impl Arrivals {
             + self.numbers.len() * size_of::<((Replica, EntryId), u64)>()
     }
 
-    fn is_late(&self, entry: &StreamEntry<'_>) -> bool {
-        !self.is_empty() && self.index_of(entry.tag().replica, entry.id()).is_some()
+    /// The entries within a range of ids that are not late.
+    fn in_order<'s>(
+        &'s self,
+        ids: RangeInclusive<EntryId>,
+        entries: &'s StreamEntries,
+    ) -> impl Iterator<Item = StreamEntry<'s>> {
+        let (end, mut rest) = (*ids.end(), entries.range(ids));
+        // The note that was found last for each writer, which usually has the next entries as well.
+        let (mut notes, mut skipped) = (SmallVec::<&LateRange, 4>::new(), 0);
+        std::iter::from_fn(move || {
+            loop {
+                let entry = rest.next()?;
+                let (writer, id) = (entry.tag().replica, entry.id());
+                if notes.iter().all(|note| note.writer != writer || note.last < id) {
+                    let Some(at) = self.index_of(writer, id) else { return Some(entry) };
+                    notes.retain(|note| note.writer != writer);
+                    notes.push(&self.notes[at]);
+                }
+                skipped += 1;
+                if skipped % SKIPPED_MAX == 0 {
+                    let note_of = |writer| notes.iter().find(|note| note.writer == writer);
+                    let passed = |writer| note_of(writer).map_or(id, |note| note.last.max(id));
+                    rest = entries.range(entries.bound_after(passed)?..=end);
+                }
+            }
+        })
     }
 
     /// The index of the writer's note whose range contains `id`.

@@ -6,7 +6,7 @@ use crate::ReplicaMap;
 use headcount_base::codec::{Malformed, Reader, put_bytes, put_varint};
 use headcount_base::{Name, Replica};
 
-/// The initial capacity for the body of an entry, which is enough for many entries.
+/// The initial capacity for the body of a part, which is enough for most.
 const BODY_BYTES: usize = 128;
 
 /// Writes the fields and values of an entry.
@@ -114,7 +114,7 @@ pub struct GroupProgress {
 
 impl GroupProgress {
     pub fn to_body(&self) -> Vec<u8> {
-        let mut body = Vec::new();
+        let mut body = Vec::with_capacity(BODY_BYTES);
         put_varint(&mut body, self.since);
         self.delivered.put(&mut body);
         put_known(&mut body, self.read);
@@ -143,7 +143,7 @@ pub struct ConsumerActivity {
 
 impl ConsumerActivity {
     pub fn to_body(&self) -> Vec<u8> {
-        let mut body = Vec::new();
+        let mut body = Vec::with_capacity(BODY_BYTES);
         put_varint(&mut body, self.seen_ms);
         put_known(&mut body, self.active_ms);
         body
@@ -184,7 +184,7 @@ impl PendingEntry {
     }
 
     pub fn to_body(&self) -> Vec<u8> {
-        let mut body = Vec::new();
+        let mut body = Vec::with_capacity(BODY_BYTES);
         put_bytes(&mut body, &self.consumer);
         put_varint(&mut body, self.delivered_ms);
         put_varint(&mut body, self.count);
@@ -227,7 +227,7 @@ impl Default for TokenSettings {
 
 impl TokenSettings {
     pub fn to_body(&self) -> Vec<u8> {
-        let mut body = Vec::new();
+        let mut body = Vec::with_capacity(BODY_BYTES);
         for number in [self.duration_s, self.max, self.added, self.duplicates] {
             put_varint(&mut body, number);
         }

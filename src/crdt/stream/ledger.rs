@@ -204,6 +204,13 @@ impl Stream {
         Ledger { deleted: deleted.fold(joined.deleted, u64::wrapping_add), ..*joined }
     }
 
+    /// The names of the ledger parts of all nodes.
+    pub fn ledger_names(&self) -> Vec<Name> {
+        let mut names: Vec<Name> = self.index().ledgers().writes().map(|it| it.0.clone()).collect();
+        names.dedup();
+        names
+    }
+
     /// The highest id that any entry has had.
     pub fn last_id(&self) -> EntryId {
         // Each merge asks for this id and changes a ledger, so joining the ledgers would be wasted.

@@ -20,6 +20,7 @@
 mod arrivals;
 mod bodies;
 mod entries;
+mod group_index;
 mod key;
 mod ledger;
 mod name;
@@ -39,7 +40,7 @@ pub use bodies::{
     ConsumerActivity, Delivered, GroupProgress, PendingEntry, TokenSettings, fields, put_fields,
 };
 pub(crate) use entries::StreamEntries;
-pub use entries::{ChunkSize, StreamEntry};
+pub use entries::{ChunkSize, EntryFields, StreamEntry};
 pub use ledger::{Ledger, NodeLedger};
 pub use name::{PartKind, PartName};
 pub(crate) use order::StreamOrder;

@@ -2,7 +2,9 @@
 
 use super::EntryId;
 use headcount_base::Name;
-use headcount_base::codec::{Reader, put_bytes};
+use headcount_base::codec::{Reader, varint_len, write_varint};
+use smallvec::SmallVec;
+use std::ops::Deref;
 
 /// The kind of a stream's part. The numbers are the first bytes of the parts' names in files and in
 /// the peer protocol.
@@ -19,8 +21,8 @@ pub enum PartKind {
     Token = 8,
 }
 
-/// The initial capacity for the name of a part, which is enough for most.
-const NAME_BYTES: usize = 64;
+/// The encoded name of a part. Most need no allocation.
+type NameBytes = SmallVec<u8, 64>;
 
 /// The decoded name of a stream's part.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,31 +53,31 @@ impl<'n> PartName<'n> {
 
     /// Encodes the name as that of a member of the collection.
     pub fn to_name(&self) -> Name {
-        let mut name = Vec::with_capacity(NAME_BYTES);
+        Name::from_slice(&self.encoded())
+    }
+
+    /// The same bytes as [`PartName::to_name`], for a caller that does not keep them.
+    #[inline]
+    pub fn encoded(&self) -> impl Deref<Target = [u8]> + use<> {
+        let mut name = NameBytes::new();
         name.push(self.kind() as u8);
+        let mut put = |owner: &[u8], rest: &[u8]| {
+            name.resize(1 + varint_len(owner.len() as u64), 0);
+            write_varint(&mut name[1..], owner.len() as u64);
+            name.extend_from_slice_copy(owner);
+            name.extend_from_slice_copy(rest);
+        };
         match self {
-            PartName::Entry(id) => name.extend(id.to_bytes()),
-            PartName::Ledger { node } => name.extend(node.to_be_bytes()),
-            PartName::Group { group } => name.extend_from_slice(group),
-            PartName::Progress { group, node } => {
-                put_bytes(&mut name, group);
-                name.extend(node.to_be_bytes());
-            }
-            PartName::Consumer { group, consumer } => {
-                put_bytes(&mut name, group);
-                name.extend_from_slice(consumer);
-            }
-            PartName::Pending { group, id } => {
-                put_bytes(&mut name, group);
-                name.extend(id.to_bytes());
-            }
+            PartName::Progress { group, node } => put(group, &node.to_be_bytes()),
+            PartName::Consumer { group, consumer } => put(group, consumer),
+            PartName::Pending { group, id } => put(group, &id.to_bytes()),
+            PartName::Token { producer, token } => put(producer, token),
+            PartName::Entry(id) => name.extend_from_slice_copy(&id.to_bytes()),
+            PartName::Ledger { node } => name.extend_from_slice_copy(&node.to_be_bytes()),
+            PartName::Group { group } => name.extend_from_slice_copy(group),
             PartName::Settings => {}
-            PartName::Token { producer, token } => {
-                put_bytes(&mut name, producer);
-                name.extend_from_slice(token);
-            }
         }
-        Name::from_slice(&name)
+        name
     }
 
     /// Decodes the name of a member. Returns `None` if this release does not know its kind.
@@ -99,14 +101,6 @@ impl<'n> PartName<'n> {
             _ => return None,
         })
     }
-
-    /// The common prefix of the names of all parts of a kind, or of those that belong to one
-    /// consumer group.
-    pub fn prefix(kind: PartKind, group: Option<&[u8]>) -> Vec<u8> {
-        let mut prefix = vec![kind as u8];
-        group.into_iter().for_each(|group| put_bytes(&mut prefix, group));
-        prefix
-    }
 }
 
 #[cfg(test)]
@@ -123,6 +117,7 @@ mod tests {
             PartName::Progress { group: b"", node: 7 },
             PartName::Consumer { group: b"readers", consumer: b"ann" },
             PartName::Pending { group: b"readers", id },
+            PartName::Pending { group: &[b'g'; 200], id },
             PartName::Settings,
             PartName::Token { producer: b"shop", token: b"" },
         ] {

@@ -1,5 +1,5 @@
-//! The index of a stream: the writers and the order of arrival of its entries, and its other parts
-//! by name.
+//! The index of a stream: the writers and the order of arrival of its entries, its ledgers, its
+//! consumer groups and its tokens.
 //!
 //! The indexes keep a command from reading parts that it neither returns nor changes. They exist
 //! only in memory, and `tests/core/store/stream_indexes.rs` compares them with a scan. Some
@@ -8,13 +8,13 @@
 //! writes, `lag` counts the chunks between a consumer group and the nearer end of the stream.
 
 use super::arrivals::{Arrivals, LateEntry};
+use super::group_index::GroupIndex;
 use super::ledger::LedgerIndex;
 use super::pending_index::PendingIndex;
 use super::references::ReadByAll;
 use super::{EntryId, PartKind, PartName, StreamEntries, StreamEntry, StreamPart, TokenIndex};
-use crate::rank_tree::{RankIter, RankTree};
 use crate::{Index, ReplicaMap};
-use headcount_base::{Name, Replica};
+use headcount_base::Replica;
 use std::sync::OnceLock;
 
 /// A summary of the entries that one replica has added.
@@ -43,7 +43,7 @@ struct OpenMerge {
 /// The index of a stream.
 #[derive(Clone, Debug, Default)]
 pub struct StreamOrder {
-    names: RankTree<Name>,
+    groups: GroupIndex,
     /// Whether the stream has had a consumer group. Nearly all commands on groups need the index.
     has_groups: bool,
     pending: PendingIndex,
@@ -57,18 +57,8 @@ pub struct StreamOrder {
 }
 
 impl StreamOrder {
-    /// The names from `first` to `last`, in order.
-    pub(crate) fn names_between(&self, first: &[u8], last: &[u8]) -> RankIter<'_, Name> {
-        let start = self.names.partition_point(|name| &**name < first);
-        let end = self.names.partition_point(|name| &**name <= last);
-        self.names.range(start..end.max(start))
-    }
-
-    /// The names that begin with `prefix`, in order.
-    pub fn with_prefix(&self, prefix: &[u8]) -> RankIter<'_, Name> {
-        let first = self.names.partition_point(|name| &**name < prefix);
-        let end = self.names.partition_point(|name| &**name < prefix || name.starts_with(prefix));
-        self.names.range(first..end)
+    pub(super) fn groups(&self) -> &GroupIndex {
+        &self.groups
     }
 
     pub(super) fn pending(&self) -> &PendingIndex {
@@ -142,12 +132,32 @@ impl StreamOrder {
             added.live > 0 || !is_gone(writer) || self.arrivals.has_notes_of(writer)
         });
         // Copies have no spare capacity.
-        (self.names, self.ledgers) = (self.names.clone(), self.ledgers.clone());
+        (self.groups, self.ledgers) = (self.groups.clone(), self.ledgers.clone());
     }
 
-    fn note_change(&mut self, name: &[u8]) {
-        if is_of(name, PartKind::Group) || is_of(name, PartKind::Progress) {
-            self.read_by_all = OnceLock::new();
+    /// Adds a part if it `is_in` the stream, and otherwise removes it.
+    fn set(&mut self, name: &[u8], part: &StreamPart, is_in: bool) {
+        let Some(decoded) = PartName::of(name) else { return };
+        match decoded {
+            PartName::Entry(id) if is_in => self.add_entry(id, part.tag().replica),
+            PartName::Entry(id) => self.remove_entry(id, part.tag().replica),
+            PartName::Ledger { .. } if is_in => self.ledgers.add(name, part),
+            PartName::Ledger { .. } => self.ledgers.remove(name),
+            PartName::Group { group } | PartName::Progress { group, .. } => {
+                self.has_groups |= is_of(name, PartKind::Group);
+                self.read_by_all = OnceLock::new();
+                self.groups.set(group, decoded, part, is_in);
+            }
+            PartName::Consumer { group, .. } => self.groups.set(group, decoded, part, is_in),
+            PartName::Pending { group, id } => {
+                self.groups.set(group, decoded, part, is_in);
+                self.pending.set(group, id, part, is_in);
+            }
+            PartName::Token { producer, token } => match EntryId::of_bytes(part.body()) {
+                id if is_in => self.tokens.add(producer, token, id),
+                id => self.tokens.remove(producer, token, id),
+            },
+            PartName::Settings => {}
         }
     }
 
@@ -185,32 +195,11 @@ fn is_of(name: &[u8], kind: PartKind) -> bool {
 
 impl Index<StreamPart> for StreamOrder {
     fn add_member(&mut self, name: &[u8], part: &StreamPart) {
-        match PartName::of(name) {
-            Some(PartName::Entry(id)) => return self.add_entry(id, part.tag().replica),
-            Some(PartName::Ledger { .. }) => self.ledgers.add(name, part),
-            Some(PartName::Group { .. }) => self.has_groups = true,
-            Some(PartName::Pending { group, id }) => self.pending.add(group, id, part),
-            Some(PartName::Token { producer, token }) => {
-                self.tokens.add(producer, token, EntryId::of_bytes(part.body()));
-            }
-            _ => {}
-        }
-        self.note_change(name);
-        self.names.insert(Name::from_slice(name));
+        self.set(name, part, true);
     }
 
     fn remove_member(&mut self, name: &[u8], part: &StreamPart) {
-        match PartName::of(name) {
-            Some(PartName::Entry(id)) => return self.remove_entry(id, part.tag().replica),
-            Some(PartName::Ledger { .. }) => self.ledgers.remove(name),
-            Some(PartName::Pending { group, id }) => self.pending.remove(group, id, part),
-            Some(PartName::Token { producer, token }) => {
-                self.tokens.remove(producer, token, EntryId::of_bytes(part.body()));
-            }
-            _ => {}
-        }
-        self.note_change(name);
-        self.names.remove(|known| (**known).cmp(name));
+        self.set(name, part, false);
     }
 
     fn depends_on_value(name: &[u8]) -> bool {
@@ -226,7 +215,7 @@ impl Index<StreamPart> for StreamOrder {
     }
 
     fn heap_bytes(&self) -> usize {
-        self.names.heap_bytes()
+        self.groups.heap_bytes()
             + self.ledgers.heap_bytes()
             + self.writers.heap_bytes()
             + self.arrivals.heap_bytes()

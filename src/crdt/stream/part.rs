@@ -2,7 +2,7 @@
 
 use super::{PartKind, Stream, StreamEntries, StreamOrder};
 use crate::wire::{Decoder, Encoder};
-use crate::{Counting, Mergeable, Packable};
+use crate::{Counting, Mergeable, Packable, PackedValue};
 use crate::{Packer, PartFold, RetiredWriters, Structure, Tombstones, Unpacker, Value, Write};
 use headcount_base::codec::Malformed;
 use headcount_base::{Replica, Stamp, Tag};
@@ -37,6 +37,11 @@ impl StreamPart {
 
     pub fn body(&self) -> &[u8] {
         self.writes.first().map_or(&[], |latest| &latest.body)
+    }
+
+    /// The body of a part that is packed.
+    pub(super) fn packed_body(value: PackedValue<'_>) -> &[u8] {
+        if value.kind == WITH_TAG { value.after_tag().rest() } else { value.bytes }
     }
 
     /// The last write of each replica with its contents, latest first.

@@ -10,13 +10,16 @@ impl Stream {
     /// The parts of the plain form, ordered by name.
     pub fn plain_parts(&self) -> impl Iterator<Item = PlainPart> {
         let ledger = PartName::Ledger { node: 0 };
-        let is_kept = |name: &&[u8]| name.first() != Some(&(PartKind::Ledger as u8));
+        let is_kept = |name: &&[u8]| {
+            let kinds = [PartKind::Entry, PartKind::Ledger];
+            kinds.iter().all(|kind| name.first() != Some(&(*kind as u8)))
+        };
         let entries = self.entries_in(EntryId::MIN..=EntryId::MAX).map(|entry| {
-            let name = PartName::Entry(entry.id()).to_name();
+            let name = PartName::Entry(entry.id()).encoded();
             (name.to_vec(), entry.part().body().to_vec(), None)
         });
         let ledger = (ledger.to_name().to_vec(), self.plain_part(ledger).unwrap_or_default(), None);
-        let others = self.index().with_prefix(&[]).map(|name| &**name).filter(is_kept);
+        let others = self.other_names().into_iter().filter(is_kept);
         let others = others.filter_map(|name| {
             let body = self.plain_part(PartName::of(name)?)?;
             Some((name.to_vec(), body, self.deadline_ms(name).flatten()))

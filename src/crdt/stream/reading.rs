@@ -1,31 +1,55 @@
 //! Reading streams and their consumer groups.
 
 use super::entries::EntryRange;
+use super::group_index::{IndexedConsumer, IndexedGroup};
 use super::pending_index::age_of;
 use super::{
-    ConsumerActivity, EntryId, GroupProgress, PartKind, PartName, PendingEntry, Stream,
-    StreamEntry, StreamPart, TokenSettings,
+    ConsumerActivity, EntryId, GroupProgress, PartName, PendingEntry, Stream, StreamEntry,
+    StreamPart, TokenSettings,
 };
-use crate::rank_tree::RankIter;
-use crate::{GcCycle, Series};
+use crate::{FullMembers, GcCycle, Series};
+use headcount_base::codec::Malformed;
 use headcount_base::{Name, Replica, Stamp, Tag};
 use smallvec::SmallVec;
-use std::collections::BTreeSet;
+use std::borrow::Cow;
 use std::ops::RangeInclusive;
+use std::sync::atomic::Ordering;
 
 /// The number of GC cycles, of about a second each, for which entries wait at a causal gap. The
 /// wait is limited because the missing entries may be lost with their writer.
 const GAP_CYCLES: u32 = 60;
 
+/// For this long after the time in a consumer's part, its attempts to read are recorded only in
+/// memory. Otherwise each poll of an idle stream would be logged and replicated.
+const POLLED_MS: u64 = 1_000;
+
 impl Stream {
     pub fn find_part(&self, name: PartName<'_>) -> Option<StreamPart> {
-        self.get(&name.to_name())
+        self.get(&name.encoded())
     }
 
-    /// The parts whose names begin with `prefix`, in the order of their names.
-    fn parts(&self, prefix: &[u8]) -> impl DoubleEndedIterator<Item = (PartName<'_>, StreamPart)> {
-        let names = self.index().with_prefix(prefix);
-        names.filter_map(|name| Some((PartName::of(name)?, self.get(name)?)))
+    /// The sorted names of all parts except entries, and of the removed parts that have tombstones.
+    /// The call reads them all.
+    pub(super) fn other_names(&self) -> Vec<&[u8]> {
+        let mut names = Vec::new();
+        self.for_each_name(&mut |name| names.push(name));
+        names.sort_unstable();
+        names
+    }
+
+    /// The names of the parts that belong to a consumer group, without its own.
+    pub fn names_in_group(&self, group: &[u8]) -> Vec<Name> {
+        let Some(known) = self.index().groups().get(group) else { return Vec::new() };
+        let progress = known.of_nodes.iter().map(|it| PartName::Progress { group, node: it.node });
+        let consumers = known.consumer_names().map(|it| PartName::Consumer { group, consumer: it });
+        let pending = known.pending.all().map(|id| PartName::Pending { group, id: *id });
+        progress.chain(consumers).chain(pending).map(|name| name.to_name()).collect()
+    }
+
+    /// The pending entries of all consumer groups, each after the name of its group.
+    pub(super) fn all_pending(&self) -> impl Iterator<Item = (&[u8], EntryId)> {
+        let groups = self.index().groups().iter();
+        groups.flat_map(|(name, group)| group.pending.all().map(move |id| (name, *id)))
     }
 
     /// The number of entries.
@@ -61,39 +85,69 @@ impl Stream {
     }
 
     pub fn token_settings(&self) -> Option<TokenSettings> {
-        TokenSettings::of_body(self.find_part(PartName::Settings)?.body()).ok()
+        self.read_part(PartName::Settings, TokenSettings::of_body)
     }
 
     /// The producers of idempotent entries, each with a token and the id of the token's entry.
     pub fn tokens(&self) -> impl Iterator<Item = (&[u8], &[u8], EntryId)> {
-        self.parts(&[PartKind::Token as u8]).filter_map(|(name, part)| match name {
-            PartName::Token { producer, token } => {
-                Some((producer, token, EntryId::of_bytes(part.body())))
-            }
-            _ => None,
-        })
+        self.index().tokens().iter()
     }
 
     /// The groups, in the order of their names.
     pub fn groups(&self) -> impl Iterator<Item = ConsumerGroup<'_>> {
-        self.parts(&[PartKind::Group as u8]).filter_map(|(name, _)| match name {
-            PartName::Group { group } => self.group(group),
-            _ => None,
-        })
+        self.index().groups().iter().filter_map(|(name, known)| self.join_progress(name, known))
     }
 
     pub fn group_count(&self) -> usize {
-        self.index().with_prefix(&[PartKind::Group as u8]).len()
+        self.index().groups().count()
     }
 
     pub fn has_group(&self, name: &[u8]) -> bool {
-        self.contains(&PartName::Group { group: name }.to_name())
+        self.index().groups().get(name).is_some_and(|group| group.exists)
     }
 
     /// The last activity of a consumer, or `None` if there is no such consumer.
     pub fn consumer(&self, group: &[u8], consumer: &[u8]) -> Option<ConsumerActivity> {
-        ConsumerActivity::of_body(self.find_part(PartName::Consumer { group, consumer })?.body())
-            .ok()
+        let (known, mut activity) = self.stored_consumer(group, consumer)?;
+        let polled_ms = known.polled_ms.load(Ordering::Relaxed);
+        if is_soon_after(polled_ms, &activity) {
+            activity.seen_ms = polled_ms;
+        }
+        Some(activity)
+    }
+
+    /// Records in this node's memory that a consumer has tried to read. Returns false if the caller
+    /// has to write the consumer's part instead, because that is missing or too old.
+    pub fn note_poll(&self, group: &[u8], consumer: &[u8], now_ms: u64) -> bool {
+        let stored = self.stored_consumer(group, consumer);
+        let recent = stored.filter(|(_, activity)| is_soon_after(now_ms, activity));
+        recent.inspect(|(known, _)| known.polled_ms.store(now_ms, Ordering::Relaxed)).is_some()
+    }
+
+    fn stored_consumer(
+        &self,
+        group: &[u8],
+        consumer: &[u8],
+    ) -> Option<(&IndexedConsumer, ConsumerActivity)> {
+        let known = self.index().groups().get(group)?.consumers.get(consumer)?;
+        Some((
+            known,
+            self.read_part(PartName::Consumer { group, consumer }, ConsumerActivity::of_body)?,
+        ))
+    }
+
+    /// The state of a pending entry, or `None` if the entry is not pending in this group.
+    pub fn pending_entry(&self, group: &[u8], id: EntryId) -> Option<PendingEntry> {
+        self.read_part(PartName::Pending { group, id }, PendingEntry::of_body)
+    }
+
+    /// Decodes the body of a part that is no entry, without copying it.
+    fn read_part<T>(
+        &self,
+        name: PartName<'_>,
+        decode: impl FnOnce(&[u8]) -> Result<T, Malformed>,
+    ) -> Option<T> {
+        decode(self.value(&name.encoded())?.either(StreamPart::packed_body, StreamPart::body)).ok()
     }
 
     /// Whether entries have arrived although earlier ones of their writer are missing.
@@ -102,17 +156,24 @@ impl Stream {
     }
 
     pub fn group<'s>(&'s self, name: &'s [u8]) -> Option<ConsumerGroup<'s>> {
-        let mut progress =
-            GroupProgress::of_body(self.find_part(PartName::Group { group: name })?.body()).ok()?;
+        self.join_progress(name, self.index().groups().get(name)?)
+    }
+
+    /// Joins the progress of all nodes in a consumer group, if that exists.
+    fn join_progress<'s>(
+        &'s self,
+        name: &'s [u8],
+        index: &'s IndexedGroup,
+    ) -> Option<ConsumerGroup<'s>> {
+        let mut progress = index.start.clone()?;
         // Each node writes everything that it knows to be delivered. So one part includes all
         // others, unless nodes have delivered concurrently.
         let mut has_all = true;
-        let prefix = PartName::prefix(PartKind::Progress, Some(name));
-        let parts =
-            self.parts(&prefix).filter_map(|(_, it)| GroupProgress::of_body(it.body()).ok());
-        let mut parts: SmallVec<_, 4> = parts.filter(|it| it.since == progress.since).collect();
+        let parts = index.of_nodes.iter().filter_map(|it| it.progress.as_ref());
+        let parts = parts.filter(|it| it.since == progress.since);
+        let mut parts: SmallVec<_, 4> = parts.map(Cow::Borrowed).collect();
         self.omit_folded(&mut parts);
-        for of_node in parts {
+        for of_node in &parts {
             let is_included = progress.delivered.includes(&of_node.delivered);
             let includes = of_node.delivered.includes(&progress.delivered);
             has_all = has_all && is_included || includes;
@@ -126,13 +187,15 @@ impl Stream {
             progress.is_concurrent |= of_node.is_concurrent;
         }
         progress.is_concurrent |= !has_all || self.has_concurrent_additions();
-        Some(ConsumerGroup { stream: self, name, progress })
+        Some(ConsumerGroup { stream: self, index, name, progress })
     }
 
     /// Whether an entry after `id` may have been deleted.
     fn has_gap_after(&self, id: EntryId) -> bool {
-        let (deleted, first) = (self.ledger().max_deleted, self.ids().next());
-        deleted != EntryId::MIN && first.is_some_and(|first| first <= deleted) && id <= deleted
+        let deleted = self.ledger().max_deleted;
+        deleted != EntryId::MIN
+            && id <= deleted
+            && self.series().first().is_some_and(|first| first <= deleted)
     }
 
     /// Estimates how many entries were ever added up to `id`, by the rules of Redis. Returns `None`
@@ -150,7 +213,7 @@ impl Stream {
         if id > last || id != EntryId::MIN && id < ledger.max_deleted {
             return None;
         }
-        let first = self.ids().next()?;
+        let first = self.series().first()?;
         let is_whole = ledger.max_deleted < first;
         match id.cmp(&first) {
             std::cmp::Ordering::Less if is_whole => Some(ledger.deleted),
@@ -160,9 +223,15 @@ impl Stream {
     }
 }
 
+/// Whether an attempt to read at this time needs no write to the part with this `activity`.
+fn is_soon_after(at_ms: u64, activity: &ConsumerActivity) -> bool {
+    at_ms.checked_sub(activity.seen_ms).is_some_and(|later_ms| later_ms < POLLED_MS)
+}
+
 /// A consumer group of a stream, with the merged progress of all nodes.
 pub struct ConsumerGroup<'s> {
     stream: &'s Stream,
+    index: &'s IndexedGroup,
     pub name: &'s [u8],
     pub progress: GroupProgress,
 }
@@ -211,7 +280,7 @@ impl<'s> ConsumerGroup<'s> {
             return Some(self.count_undelivered());
         }
         let (added, last) = (self.stream.added(), self.progress.delivered.last());
-        let Some(first) = self.stream.ids().next() else {
+        let Some(first) = self.stream.series().first() else {
             return Some(0);
         };
         if last < first && self.stream.ledger().max_deleted < first {
@@ -240,7 +309,7 @@ impl<'s> ConsumerGroup<'s> {
 
     /// Records that this node delivers entries, in the order of their ids.
     pub fn deliver(&mut self, entries: impl Iterator<Item = (EntryId, Replica)>) {
-        let (first, mut last) = (self.stream.ids().next(), self.progress.delivered.last());
+        let (first, mut last) = (self.stream.series().first(), self.progress.delivered.last());
         let mut is_whole = !self.stream.has_gap_after(last);
         // Other nodes may not have the causal gap, so the progress has to tell them that its count
         // is not exact.
@@ -269,22 +338,26 @@ impl<'s> ConsumerGroup<'s> {
         &self,
         range: RangeInclusive<EntryId>,
     ) -> impl DoubleEndedIterator<Item = (EntryId, PendingEntry)> + use<'s> {
-        let stream = self.stream;
-        self.pending_names(range).filter_map(move |name| {
-            let PartName::Pending { id, .. } = PartName::of(name)? else { return None };
-            Some((id, PendingEntry::of_body(stream.get(name)?.body()).ok()?))
-        })
+        let (stream, name) = (self.stream, self.name);
+        self.pending_ids(range).filter_map(move |id| Some((id, stream.pending_entry(name, id)?)))
+    }
+
+    /// The ids of the entries that wait for acknowledgement, within a range.
+    pub fn pending_ids(
+        &self,
+        range: RangeInclusive<EntryId>,
+    ) -> impl DoubleEndedIterator<Item = EntryId> + use<'s> {
+        self.index.pending.within(range).copied()
     }
 
     /// The pending entries by age: first the returned ones, in the order of XNACK, and then the
     /// others by the time of their delivery.
     pub fn pending_by_age(&self) -> impl Iterator<Item = (EntryId, PendingEntry)> {
         let ages = self.stream.index().pending().ages(|| {
-            let age = |(name, part)| match name {
-                PartName::Pending { group, id } => age_of(group, id, &part),
-                _ => None,
+            let age = |(group, id)| {
+                age_of(group, id, &self.stream.find_part(PartName::Pending { group, id })?)
             };
-            self.stream.parts(&[PartKind::Pending as u8]).filter_map(age).collect()
+            self.stream.all_pending().filter_map(age).collect()
         });
         let group = Name::from_slice(self.name);
         let of_group = ages.range((group.clone(), 0, Stamp::NEVER, EntryId::MIN)..);
@@ -292,14 +365,20 @@ impl<'s> ConsumerGroup<'s> {
         of_group.filter_map(|(.., id)| Some((*id, self.pending_entry(*id)?)))
     }
 
+    /// The lowest and the highest id of the entries that wait for acknowledgement.
+    pub fn pending_ends(&self) -> Option<[EntryId; 2]> {
+        self.index.pending.first_and_last()
+    }
+
     /// The number of entries that wait for acknowledgement.
     pub fn pending_count(&self) -> usize {
-        self.pending_names(EntryId::MIN..=EntryId::MAX).len()
+        self.index.pending.len()
     }
 
     /// The consumers that have to acknowledge entries, each with the number of these.
     pub fn pending_by_consumer(&self) -> impl Iterator<Item = (&'s [u8], usize)> + use<'s> {
-        self.stream.index().pending().counts(self.name)
+        let counts = self.index.consumers.iter().map(|(name, it)| (&**name, it.pending.len()));
+        counts.filter(|(_, count)| *count > 0)
     }
 
     /// The entries that a consumer has to acknowledge, within a range of ids.
@@ -308,44 +387,28 @@ impl<'s> ConsumerGroup<'s> {
         consumer: &[u8],
         range: RangeInclusive<EntryId>,
     ) -> impl Iterator<Item = (EntryId, PendingEntry)> {
-        let ids = self.stream.index().pending().of_consumer(self.name, consumer);
-        let ids = ids.filter(|_| !range.is_empty()).map(|ids| ids.range(range));
+        let ids = self.index.consumers.get(consumer).map(|it| it.pending.within(range));
         ids.into_iter().flatten().filter_map(|id| Some((*id, self.pending_entry(*id)?)))
     }
 
     /// The number of entries that a consumer has to acknowledge.
     pub fn pending_count_of(&self, consumer: &[u8]) -> usize {
-        self.stream.index().pending().of_consumer(self.name, consumer).map_or(0, BTreeSet::len)
-    }
-
-    fn pending_names(&self, range: RangeInclusive<EntryId>) -> RankIter<'s, Name> {
-        let prefix = PartName::prefix(PartKind::Pending, Some(self.name));
-        self.stream.index().names_between(
-            &[&prefix[..], &range.start().to_bytes()].concat(),
-            &[&prefix[..], &range.end().to_bytes()].concat(),
-        )
+        self.index.consumers.get(consumer).map_or(0, |it| it.pending.len())
     }
 
     /// The state of a pending entry, or `None` if the entry is not pending in this group.
     pub fn pending_entry(&self, id: EntryId) -> Option<PendingEntry> {
-        let name = PartName::Pending { group: self.name, id }.to_name();
-        PendingEntry::of_body(self.stream.get(&name)?.body()).ok()
+        self.stream.pending_entry(self.name, id)
     }
 
     pub fn consumer_count(&self) -> usize {
-        self.consumer_names().len()
-    }
-
-    fn consumer_names(&self) -> RankIter<'s, Name> {
-        self.stream.index().with_prefix(&PartName::prefix(PartKind::Consumer, Some(self.name)))
+        self.index.consumer_count
     }
 
     /// The consumers, in the order of their names.
     pub fn consumers(&self) -> impl Iterator<Item = (&'s [u8], ConsumerActivity)> {
-        let stream = self.stream;
-        self.consumer_names().filter_map(move |name| {
-            let PartName::Consumer { consumer, .. } = PartName::of(name)? else { return None };
-            Some((consumer, ConsumerActivity::of_body(stream.get(name)?.body()).ok()?))
-        })
+        let (stream, group) = (self.stream, self.name);
+        let names = self.index.consumer_names();
+        names.filter_map(move |name| Some((name, stream.consumer(group, name)?)))
     }
 }

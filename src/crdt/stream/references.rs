@@ -1,6 +1,6 @@
 //! Finds out which entries the consumer groups of a stream still need.
 
-use super::{Delivered, EntryId, PartKind, PartName, Stream};
+use super::{Delivered, EntryId, Stream};
 use crate::ReplicaMap;
 use headcount_base::Name;
 
@@ -54,11 +54,7 @@ impl Stream {
     /// The groups in which an entry waits for acknowledgement.
     pub fn groups_with_pending(&self, id: EntryId) -> impl Iterator<Item = &Name> {
         let references = self.index().pending().references(|| {
-            let reference = |name: &Name| match PartName::of(name)? {
-                PartName::Pending { group, id } => Some((id, Name::from_slice(group))),
-                _ => None,
-            };
-            self.index().with_prefix(&[PartKind::Pending as u8]).filter_map(reference).collect()
+            self.all_pending().map(|(group, id)| (id, Name::from_slice(group))).collect()
         });
         let of_id = references.range((id, Name::default())..).take_while(move |it| it.0 == id);
         // A pending entry outlives its group if another node has destroyed the group concurrently.

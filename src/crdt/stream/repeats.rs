@@ -3,7 +3,7 @@
 //! The part of a token keeps the last write of each replica, and so the ids of all these entries.
 //! Every node that has merged them removes the same ones: all but the latest.
 
-use super::{EntryId, PartKind, PartName, Stream};
+use super::{EntryId, PartName, Stream};
 use crate::Tombstones;
 
 impl Stream {
@@ -14,8 +14,10 @@ impl Stream {
         merged: &Stream,
         tombstones: Tombstones,
     ) -> bool {
-        let tokens = merged.index().with_prefix(&[PartKind::Token as u8]);
-        let repeated: Vec<EntryId> = tokens.flat_map(|token| self.repeated_under(token)).collect();
+        let tokens =
+            merged.tokens().map(|(producer, token, _)| PartName::Token { producer, token });
+        let repeated: Vec<EntryId> =
+            tokens.flat_map(|it| self.repeated_under(&it.encoded())).collect();
         let remove = |id: &EntryId| self.remove(&PartName::Entry(*id).to_name(), tombstones);
         repeated.iter().map(remove).filter(|was_there| *was_there).count() > 0
     }

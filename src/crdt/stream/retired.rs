@@ -9,9 +9,10 @@
 //!   consumer group includes it.
 //! - from group, progress, consumer and settings parts, the hidden writes of retired writers.
 
-use super::{GroupProgress, NodeLedger, PartKind, PartName, Stream, StreamPart};
+use super::{GroupProgress, NodeLedger, PartName, Stream, StreamPart};
 use crate::{PartFold, RetiredWriters};
 use headcount_base::{Name, Replica, Stamp, Tag};
+use std::borrow::Cow;
 
 impl Stream {
     /// Returns what a fold changes for the part with this name.
@@ -46,12 +47,12 @@ impl Stream {
 
     /// Leaves the folded writers out of the progress parts of a consumer group. The last delivered
     /// id stays, because XINFO shows it.
-    pub(super) fn omit_folded(&self, parts: &mut [GroupProgress]) {
+    pub(super) fn omit_folded(&self, parts: &mut [Cow<'_, GroupProgress>]) {
         let ledgers = self.index().ledgers();
         if ledgers.writes().any(|(.., it)| it.is_folded) {
             let last = parts.iter().map(|it| it.delivered.last()).max();
             for part in parts {
-                part.delivered.writers.retain(|writer, upto| {
+                part.to_mut().delivered.writers.retain(|writer, upto| {
                     Some(*upto) == last || self.is_counting(writer) || self.has_entries_of(writer)
                 });
             }
@@ -62,9 +63,10 @@ impl Stream {
     fn is_overtaken(&self, group: &[u8], part: &StreamPart) -> bool {
         let progress = |part: &StreamPart| GroupProgress::of_body(part.body()).ok();
         let both = || {
-            let all = self.index().with_prefix(&PartName::prefix(PartKind::Progress, Some(group)));
-            let latest = self.get(all.max_by_key(|name| self.latest_tag(name))?)?;
-            let both = [progress(part)?, progress(&latest)?];
+            let nodes = self.index().groups().get(group)?.of_nodes.iter().map(|it| it.node);
+            let all = nodes.map(|node| PartName::Progress { group, node }.to_name());
+            let latest = self.get(&all.max_by_key(|name| self.latest_tag(name))?)?;
+            let both = [progress(part)?, progress(&latest)?].map(Cow::<GroupProgress>::Owned);
             let start = progress(&self.find_part(PartName::Group { group })?)?;
             (latest.tag() > part.tag() && both[1].since == start.since).then_some(both)
         };

@@ -32,6 +32,12 @@ impl TokenIndex {
         self.producers -= usize::from(was_last);
     }
 
+    /// All producers, each with a token and the id of the token's entry.
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&[u8], &[u8], EntryId)> {
+        let all = self.tokens.range(0..self.tokens.len());
+        all.map(|(producer, id, token)| (&**producer, &**token, *id))
+    }
+
     /// The tokens of a producer, in the order of their entries.
     pub fn of_producer<'s>(
         &'s self,

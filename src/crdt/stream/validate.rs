@@ -5,6 +5,7 @@ use super::{
     ConsumerActivity, EntryId, GroupProgress, NodeLedger, PartKind, PartName, PendingEntry, Stream,
     TokenSettings,
 };
+use headcount_base::Name;
 use headcount_base::codec::{Malformed, Reader};
 
 impl Stream {
@@ -14,7 +15,7 @@ impl Stream {
     /// their group or consumer, and tokens without their entry.
     pub fn validate(&self) -> Result<(), Malformed> {
         let entries = self.ids().map(|id| PartName::Entry(id).to_name());
-        for name in entries.chain(self.index().with_prefix(&[]).cloned()) {
+        for name in entries.chain(self.other_names().into_iter().map(Name::from_slice)) {
             let part = self.get(&name).unwrap_or_default();
             part.writes().try_for_each(|(_, body)| validate_part(&name, body))?;
         }

@@ -1,24 +1,50 @@
-//! Reads the ends and the length of a stream, whatever its layout.
+//! Reads the entries, the ends and the length of a stream, whatever its layout.
 
-use super::{EntryId, Ledger, NodeLedger, PartKind, PartName, StreamPart};
+use super::{EntryFields, EntryId, Ledger, NodeLedger, PartKind, PartName, StreamPart};
 use crate::MembersView;
 use either::{Left, Right};
 use headcount_base::Replica;
+use std::ops::RangeInclusive;
 
 impl MembersView<'_, StreamPart> {
+    /// The entries within a range of ids, from either end.
+    pub fn entries_in(
+        &self,
+        ids: RangeInclusive<EntryId>,
+    ) -> impl DoubleEndedIterator<Item = EntryFields<'_>> + Clone {
+        let packed = match self.either() {
+            Right(full) => return Right(full.entries_in(ids).map(|entry| entry.fields())),
+            Left(packed) => packed,
+        };
+        let mut entries = Vec::with_capacity(packed.len());
+        entries.extend(packed.values().filter_map(|(name, value)| match PartName::of(name)? {
+            PartName::Entry(id) if ids.contains(&id) => {
+                Some(EntryFields::of_body(id, StreamPart::packed_body(value)))
+            }
+            _ => None,
+        }));
+        entries.sort_unstable_by_key(|entry| entry.id);
+        Left(entries.into_iter())
+    }
+
+    /// Whether any entry is known to have arrived later than one with a higher id.
+    pub fn has_late(&self) -> bool {
+        self.either().right().is_some_and(|all| all.index().has_late())
+    }
+
     /// The highest id that any entry has had.
     pub fn last_id(&self) -> EntryId {
         match self.either() {
             Right(full) => full.last_id(),
             Left(packed) => {
-                let of_part = |name: &[u8]| match PartName::of(name)? {
+                let ids = packed.values().filter_map(|(name, value)| match PartName::of(name)? {
                     PartName::Entry(id) => Some(id),
                     PartName::Ledger { .. } => {
-                        Some(Ledger::of_body(packed.get(name)?.body()).ok()?.last)
+                        Some(Ledger::of_body(StreamPart::packed_body(value)).ok()?.last)
                     }
                     _ => None,
-                };
-                packed.iter().filter_map(of_part).max().unwrap_or_default()
+                });
+                ids.max().unwrap_or_default()
             }
         }
     }
@@ -28,10 +54,10 @@ impl MembersView<'_, StreamPart> {
         match self.either() {
             Right(full) => full.presumed_counting_writers().next().is_some(),
             Left(packed) => {
-                let names =
-                    packed.iter().filter(|it| it.first() == Some(&(PartKind::Ledger as u8)));
-                let parts = names.filter_map(|name| packed.get(name));
-                parts.filter_map(|it| NodeLedger::of_body(it.body()).ok()).any(|it| it.added > 0)
+                let is_ledger = |name: &[u8]| name.first() == Some(&(PartKind::Ledger as u8));
+                let parts = packed.values().filter(|(name, _)| is_ledger(name));
+                let bodies = parts.map(|(_, value)| StreamPart::packed_body(value));
+                bodies.filter_map(|it| NodeLedger::of_body(it).ok()).any(|it| it.added > 0)
             }
         }
     }

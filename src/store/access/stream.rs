@@ -79,7 +79,7 @@ impl StreamEdit<'_> {
 
     /// Writes a part of the stream that expires at `at_ms`, if that is set.
     pub fn put_until(&mut self, part: PartName<'_>, body: &[u8], at_ms: Option<u64>) {
-        self.put_named(&part.to_name(), body, at_ms);
+        self.put_named(&part.encoded(), body, at_ms);
     }
 
     /// As [`StreamEdit::put_until`], for a part whose name is already encoded.
@@ -96,7 +96,7 @@ impl StreamEdit<'_> {
 
     /// Removes a part; returns whether it existed.
     pub fn drop_part(&mut self, part: PartName<'_>) -> bool {
-        self.remove(&part.to_name())
+        self.remove(&part.encoded())
     }
 
     /// Removes an entry from the entries that consumers have not acknowledged.
@@ -131,7 +131,7 @@ impl StreamEdit<'_> {
     /// Changes this node's ledger, the record of what it has added to the stream and deleted.
     pub fn edit_ledger(&mut self, edit: impl FnOnce(&mut NodeLedger)) {
         let me = self.write.replica();
-        let name = PartName::Ledger { node: me.node }.to_name();
+        let name = PartName::Ledger { node: me.node }.encoded();
         let known = self.view().value(&name);
         let mut own = known.map(|part| NodeLedger::continued_by(&part, me)).unwrap_or_default();
         edit(&mut own);
@@ -173,7 +173,7 @@ impl StreamEdit<'_> {
 
     /// The ids of the entries within a range.
     pub fn ids(&self, range: RangeInclusive<EntryId>) -> Vec<EntryId> {
-        self.view().all().entries_in(range).map(|entry| entry.id()).collect()
+        self.view().entries_in(range).map(|entry| entry.id).collect()
     }
 }
 

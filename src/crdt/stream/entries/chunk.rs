@@ -11,7 +11,7 @@ const ENTRIES_MAX: usize = 64;
 const BYTES_MAX: usize = 4 << 10;
 /// The start of searches moves to the end after this many appended entries, because drains and
 /// merges look for the latest ones.
-const HINT_ENTRIES: usize = 12;
+pub(super) const HINT_ENTRIES: usize = 12;
 /// The capacity with which a record and its successor are encoded. It suffices for most.
 const SPLICED_BYTES: usize = 128;
 
@@ -105,6 +105,17 @@ impl EntryChunk {
             }
             _ => self.records(writers),
         }
+    }
+
+    /// The records before the start of searches, and the others, of which there is at least one.
+    pub(crate) fn split_at_hint<'c>(
+        &'c self,
+        writers: &'c [Replica],
+    ) -> (EntryRecords<'c>, EntryRecords<'c>) {
+        let (mut earlier, later) =
+            (self.records(writers), self.records_near(self.last.id, writers));
+        earlier.rest = &earlier.rest[..earlier.rest.len() - later.rest.len()];
+        (earlier, later)
     }
 
     /// Adds an entry, or replaces the one with its id. `body` is `None` if the entry is stored out

@@ -12,13 +12,14 @@ mod writers;
 
 pub use chunk::ChunkSize;
 pub(crate) use range::EntryRange;
-pub use range::StreamEntry;
+pub use range::{EntryFields, StreamEntry};
 
 use super::{EntryId, PartKind, PartName, StreamOrder, StreamPart};
 use crate::{Member, ReplicaMap, Series};
 use chunk::EntryChunk;
 use either::{Left, Right};
 use headcount_base::{Name, Replica, Stamp, Tag};
+use record::EntryRecords;
 use std::collections::btree_map::OccupiedEntry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -86,6 +87,17 @@ impl StreamEntries {
         candidates.filter(move |entry| entry.tag().replica == writer)
     }
 
+    /// A lower bound of the ids of the entries that follow the id which `passed` returns for their
+    /// writer; `None` if there can be no such entry. No chunk is read.
+    pub(crate) fn bound_after(&self, passed: impl Fn(Replica) -> EntryId) -> Option<EntryId> {
+        let bound_of = |writer: &Replica| {
+            let from = passed(*writer).next()?;
+            let Some(keys) = self.writers.chunks_of(*writer) else { return Some(from) };
+            keys.range(key_of(&self.chunks, from)..).next().map(|key| from.max(*key))
+        };
+        self.writers.all().iter().filter_map(bound_of).min()
+    }
+
     /// The sizes of the chunks, from the oldest on.
     pub fn chunk_sizes(&self) -> impl Iterator<Item = ChunkSize> {
         self.chunks.iter().map(|(key, chunk)| {
@@ -95,10 +107,26 @@ impl StreamEntries {
     }
 
     pub fn find(&self, id: EntryId) -> Option<StreamEntry<'_>> {
-        let (_, chunk) = chunk_of(&self.chunks, id).filter(|(_, chunk)| id <= chunk.last_id())?;
-        let mut records = chunk.records_near(id, self.writers.all());
-        let record = records.find(|record| record.id >= id).filter(|record| record.id == id)?;
-        Some(StreamEntry { entries: self, record })
+        self.finder()(id)
+    }
+
+    /// Returns a function like [`StreamEntries::find`], which reads each chunk only once as long as
+    /// the ids rise.
+    pub fn finder<'s>(&'s self) -> impl FnMut(EntryId) -> Option<StreamEntry<'s>> {
+        // The records have all entries after `passed`, up to `last`.
+        let (mut records, mut passed, mut last) =
+            (EntryRecords::default(), EntryId::MAX, EntryId::MIN);
+        move |id| {
+            if id <= passed || id > last {
+                let (_, chunk) = chunk_of(&self.chunks, id).filter(|it| id <= it.1.last_id())?;
+                (records, last) = (chunk.records_near(id, self.writers.all()), chunk.last_id());
+            }
+            passed = id;
+            let mut rest = records.clone();
+            let record = rest.find(|record| record.id >= id).filter(|record| record.id == id)?;
+            records = rest;
+            Some(StreamEntry { entries: self, record })
+        }
     }
 
     /// The number of entries with ids above `id`. The chunks are counted from the nearer end.
@@ -121,7 +149,7 @@ impl StreamEntries {
     }
 
     /// The lowest id of any entry.
-    pub(super) fn first(&self) -> Option<EntryId> {
+    pub fn first(&self) -> Option<EntryId> {
         Some(self.chunks.first_key_value()?.1.records(self.writers.all()).next()?.id)
     }
 

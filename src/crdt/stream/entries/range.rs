@@ -1,8 +1,8 @@
 //! Reading entries in their order.
 
-use super::chunk::EntryChunk;
+use super::chunk::{EntryChunk, HINT_ENTRIES};
 use super::record::{EntryContents, EntryRecord, EntryRecords};
-use super::{StreamEntries, body};
+use super::{StreamEntries, body, key_of};
 use crate::{EntryId, Member, StreamPart, fields};
 use either::{Left, Right};
 use headcount_base::Tag;
@@ -16,7 +16,31 @@ pub struct StreamEntry<'s> {
     pub(super) record: EntryRecord<'s>,
 }
 
+/// What a client sees of an entry: its id, its fields and their values.
+#[derive(Clone, Copy, Debug)]
+pub struct EntryFields<'s> {
+    pub id: EntryId,
+    contents: EntryContents<'s>,
+}
+
+impl<'s> EntryFields<'s> {
+    pub(crate) fn of_body(id: EntryId, body: &'s [u8]) -> EntryFields<'s> {
+        EntryFields { id, contents: EntryContents::Whole(body) }
+    }
+
+    /// The fields and values, alternating.
+    #[inline]
+    pub fn strings(self) -> impl Iterator<Item = &'s [u8]> + Clone + use<'s> {
+        match self.contents {
+            EntryContents::Values { names, values } => Left(body::strings(names, values)),
+            EntryContents::Whole(body) => Right(fields(body)),
+            EntryContents::OutOfLine => Right(fields(&[])),
+        }
+    }
+}
+
 impl<'s> StreamEntry<'s> {
+    #[inline]
     pub fn id(&self) -> EntryId {
         self.record.id
     }
@@ -42,11 +66,14 @@ impl<'s> StreamEntry<'s> {
 
     /// The fields and values of the entry, alternating.
     pub fn strings(&self) -> impl Iterator<Item = &'s [u8]> + Clone + use<'s> {
-        match (self.record.contents, self.out_of_line()) {
-            (EntryContents::Values { names, values }, _) => Left(body::strings(names, values)),
-            (EntryContents::Whole(body), _) => Right(fields(body)),
-            (EntryContents::OutOfLine, Some(member)) => Right(fields(member.value.body())),
-            (EntryContents::OutOfLine, None) => Right(fields(&[])),
+        self.fields().strings()
+    }
+
+    #[inline]
+    pub fn fields(&self) -> EntryFields<'s> {
+        match self.out_of_line() {
+            Some(member) => EntryFields::of_body(self.id(), member.value.body()),
+            None => EntryFields { id: self.id(), contents: self.record.contents },
         }
     }
 
@@ -57,6 +84,7 @@ impl<'s> StreamEntry<'s> {
         }
     }
 
+    #[inline]
     fn out_of_line(&self) -> Option<&'s Member<StreamPart>> {
         match self.record.contents {
             EntryContents::OutOfLine => self.entries.out_of_line.get(&self.record.id),
@@ -73,8 +101,10 @@ pub struct EntryRange<'s> {
     /// The chunks that neither end has reached yet.
     chunks: btree_map::Range<'s, EntryId, EntryChunk>,
     front: EntryRecords<'s>,
-    /// The remaining records of the chunk at the back. They are buffered because records can only
-    /// be decoded forwards.
+    /// The records of the chunk at the back that precede those in `back`.
+    before_back: EntryRecords<'s>,
+    /// The last of the remaining records. They are buffered because records can only be decoded
+    /// forwards.
     back: VecDeque<EntryRecord<'s>>,
 }
 
@@ -82,13 +112,13 @@ impl<'s> EntryRange<'s> {
     pub(super) fn new(entries: &'s StreamEntries, ids: RangeInclusive<EntryId>) -> EntryRange<'s> {
         let is_empty = ids.start() > ids.end();
         // The first chunk may begin before the range.
-        let first = entries.chunks.range(..=*ids.start()).next_back().map(|(first, _)| *first);
-        let first = first.unwrap_or(*ids.start());
+        let first = key_of(&entries.chunks, *ids.start());
         let chunks = match is_empty {
             true => Default::default(),
             false => entries.chunks.range(first..=*ids.end()),
         };
-        EntryRange { entries, ids, chunks, front: EntryRecords::default(), back: VecDeque::new() }
+        let (front, before_back, back) = Default::default();
+        EntryRange { entries, ids, chunks, front, before_back, back }
     }
 
     fn entry(&self, record: EntryRecord<'s>) -> Option<StreamEntry<'s>> {
@@ -105,7 +135,12 @@ impl<'s> Iterator for EntryRange<'s> {
                 Some(record) => record,
                 None => match self.chunks.next() {
                     Some((_, chunk)) => {
-                        self.front = chunk.records(self.entries.writers.all());
+                        let writers = self.entries.writers.all();
+                        self.front = chunk.records_near(*self.ids.start(), writers);
+                        continue;
+                    }
+                    None if !self.before_back.rest.is_empty() => {
+                        self.front = std::mem::take(&mut self.before_back);
                         continue;
                     }
                     None => self.back.pop_front()?,
@@ -124,10 +159,15 @@ impl DoubleEndedIterator for EntryRange<'_> {
             let record = match self.back.pop_back() {
                 Some(record) => record,
                 None => {
-                    let chunk = self.chunks.next_back();
-                    let records = chunk.map(|(_, chunk)| chunk.records(self.entries.writers.all()));
-                    let records = records.unwrap_or_else(|| std::mem::take(&mut self.front));
-                    self.back = records.collect();
+                    let mut records = std::mem::take(&mut self.before_back);
+                    if records.rest.is_empty() {
+                        (self.before_back, records) = match self.chunks.next_back() {
+                            Some((_, chunk)) => chunk.split_at_hint(self.entries.writers.all()),
+                            None => (records, std::mem::take(&mut self.front)),
+                        };
+                    }
+                    self.back.reserve(HINT_ENTRIES);
+                    self.back.extend(records);
                     self.back.pop_back()?
                 }
             };
