@@ -56,7 +56,7 @@ pub mod vector;
 pub mod wire;
 
 pub(crate) use collection::Member;
-pub(crate) use collection::{Ages, Chunked, Packer, PartFold, Series, Unpacker};
+pub(crate) use collection::{Ages, Chunked, ChunkedSeries, Packer, PartFold, Series, Unpacker};
 pub use collection::{
     CausalContext, Collection, CollectionDelta, Compact, CountDelta, Counting, Emptied, Expiry,
     FoldSearch, Index, LentSet, MemberCursor, MemberDeadline, MemberRemoval, MemberScan,

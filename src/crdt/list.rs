@@ -1,11 +1,10 @@
 //! Lists: sequences whose elements have one order on all nodes. Concurrent pushes are all kept, and
 //! a removal affects only elements that its node has seen.
 
-use super::collection::{Index, Packer, Structure, Unpacker, Value};
+use super::collection::{Packer, Structure, Unpacker, Value};
 use super::position::{self, ElementId};
 use super::wire::{Decoder, Encoder};
-use super::{Chunked, Collection, Key, MemberDeadline, Ordered, Tombstones, Write};
-use crate::rank_tree::RankTree;
+use super::{Chunked, ChunkedSeries, Collection, Key, MemberDeadline, Ordered, Tombstones, Write};
 use crate::{Counting, Mergeable, Packable};
 use headcount_base::codec::Malformed;
 use headcount_base::{Name, Stamp};
@@ -49,9 +48,11 @@ impl ListElement {
     }
 }
 
-/// The positions of the live elements, in order.
-#[derive(Clone, Debug, Default)]
-pub struct ListOrder(RankTree<Name>);
+impl AsRef<[u8]> for ListElement {
+    fn as_ref(&self) -> &[u8] {
+        self.bytes()
+    }
+}
 
 /// Assigns unique positions to the elements that one write adds to lists.
 #[derive(Clone, Copy, Debug)]
@@ -109,32 +110,27 @@ impl Ordered for List {
     }
 
     fn name_at(&self, index: usize) -> Option<Name> {
-        self.position(index).cloned()
+        self.position(index)
     }
 }
 
 impl List {
     /// The position of the element at `index`.
-    pub fn position(&self, index: usize) -> Option<&Name> {
-        self.index().0.get(index)
+    pub fn position(&self, index: usize) -> Option<Name> {
+        self.series().in_order().name_at(index)
     }
 
     /// The value of the element at `index`.
     pub fn element(&self, index: usize) -> Option<&[u8]> {
-        self.element_at(self.position(index)?)
-    }
-
-    /// The value of the element at a position.
-    pub(crate) fn element_at(&self, position: &[u8]) -> Option<&[u8]> {
-        Some(self.value(position)?.either(|packed| packed.bytes, ListElement::bytes))
+        self.series().in_order().value_at(index)
     }
 
     /// The values of the elements at `indexes`. Indexes past the end are ignored.
     pub fn elements(
         &self,
         indexes: Range<usize>,
-    ) -> impl DoubleEndedIterator<Item = &[u8]> + ExactSizeIterator + Clone {
-        self.index().0.range(indexes).map(|position| self.element_at(position).unwrap_or_default())
+    ) -> impl DoubleEndedIterator<Item = &[u8]> + ExactSizeIterator {
+        self.series().in_order().values(indexes)
     }
 
     /// Adds an element at a position.
@@ -170,8 +166,8 @@ impl List {
 impl Value for ListElement {
     const STRUCTURE: Structure = Structure::Sequence;
 
-    type Index = ListOrder;
-    type Series = ();
+    type Index = ();
+    type Series = ChunkedSeries<ListElement>;
 
     fn joined(key: &Key, write: &Write) -> Box<List> {
         let all = List::of_all_generations(key, write.now_ms);
@@ -221,16 +217,95 @@ impl Packable for ListElement {
     }
 }
 
-impl Index<ListElement> for ListOrder {
-    fn add_member(&mut self, position: &[u8], _: &ListElement) {
-        self.0.insert(Name::from_slice(position));
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use headcount_base::{Replica, Tag};
+    use proptest::prelude::*;
+    use std::collections::BTreeMap;
+
+    fn write(at_ms: u64, node: u32) -> Write {
+        let tag = Tag::new(Stamp::at_ms(at_ms), Replica { node, epoch: 1 });
+        Write::new(at_ms, tag, Tombstones::KEEP)
     }
 
-    fn remove_member(&mut self, position: &[u8], _: &ListElement) {
-        self.0.remove(|known| (**known).cmp(position));
+    /// A position that no node would choose. Some are too long for a chunk.
+    fn position(number: u16) -> Vec<u8> {
+        number.to_be_bytes().repeat(if number.is_multiple_of(37) { 600 } else { 1 })
     }
 
-    fn heap_bytes(&self) -> usize {
-        self.0.heap_bytes()
+    fn copy_in_parts(list: &List, count: usize, mut between: impl FnMut(&List)) -> List {
+        let (mut copy, mut cursor) = (list.part_from(None, count).0, 0);
+        assert!(copy.is_empty());
+        loop {
+            let (part, next) = list.part_from(Some(cursor), count);
+            between(&part);
+            copy.merge(&part, Tombstones::KEEP);
+            if next == 0 {
+                return copy;
+            }
+            cursor = next;
+        }
+    }
+
+    #[test]
+    fn a_long_list_is_read_in_short_parts() {
+        let mut list = List::default();
+        for at_ms in 1..1_000 {
+            let end = if at_ms % 3 == 0 { End::Left } else { End::Right };
+            let mut writer = ListWriter::new(write(at_ms, 1));
+            let position = writer.pushed(&list, end);
+            list.put_in(writer.write(), &position, b"job");
+        }
+        let copy = copy_in_parts(&list, 10, |part| assert!(part.len() <= 10));
+        assert!(copy == list);
+    }
+
+    #[test]
+    fn a_deletion_leaves_the_elements_that_it_has_not_seen() {
+        let (mut list, mut deleted) = (List::default(), List::default());
+        for at_ms in 1..2_000u64 {
+            let mut writer = ListWriter::new(write(at_ms, 1 + u32::from(at_ms % 500 == 0)));
+            let position = writer.pushed(&list, End::Right);
+            list.put_in(writer.write(), &position, &at_ms.to_le_bytes());
+            if at_ms == 1_200 {
+                deleted = list.clone();
+            }
+        }
+        deleted.reset(Tombstones::KEEP);
+        assert_eq!(list.digest(), list.digest_from_scratch());
+        list.merge(&deleted, Tombstones::KEEP);
+        let unseen: Vec<_> = (1_201..2_000u64).map(u64::to_le_bytes).collect();
+        assert!(list.elements(0..usize::MAX).eq(unseen.iter().map(|it| &it[..])));
+        assert_eq!(list.digest(), list.digest_from_scratch());
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(30))]
+
+        /// An element that two nodes write has two dots, which no chunk can hold either.
+        #[test]
+        fn the_elements_are_those_of_an_ordered_map(
+            steps in prop::collection::vec((0..400u16, 0..4u32), 1..600),
+        ) {
+            let (mut list, mut map) = (List::default(), BTreeMap::new());
+            for (at_ms, (number, node)) in (1..).zip(steps) {
+                let (name, element) = (position(number), vec![number as u8; number.into()]);
+                if node == 0 {
+                    let was_in = list.remove(&name, Tombstones::KEEP);
+                    prop_assert_eq!(was_in, map.remove(&name).is_some());
+                } else {
+                    list.put_in(&write(at_ms, node), &name, &element);
+                    map.insert(name, element);
+                }
+            }
+            prop_assert!(list.elements(0..usize::MAX).eq(map.values().map(Vec::as_slice)));
+            prop_assert!(list.elements(0..usize::MAX).rev().eq(map.values().rev().map(Vec::as_slice)));
+            for (index, (name, element)) in map.iter().enumerate() {
+                prop_assert_eq!(list.position(index), Some(Name::from_slice(name)));
+                prop_assert_eq!(list.element(index), Some(&element[..]));
+            }
+            prop_assert!(copy_in_parts(&list, 7, |_| {}) == list);
+        }
     }
 }

@@ -1,7 +1,7 @@
 //! Lists as readers see them.
 
-use crate::{Compact, Key, List, ListElement, LongList, Members, Ordered, Packed};
-use either::{Left, Right};
+use crate::{Compact, Key, List, ListElement, LongList, Ordered, Packed};
+use either::{Either, Left, Right, for_both};
 use headcount_base::Name;
 use std::ops::Range;
 
@@ -32,13 +32,18 @@ impl<'a> ListView<'a> {
         }
     }
 
-    pub fn len(&self) -> usize {
+    /// The elements in the form in which they are stored: one block, or chunks.
+    fn either(&self) -> Either<&Packed<ListElement>, &LongList> {
         match self {
-            ListView::One(list) => list.len(),
-            ListView::Packed(packed) => packed.len(),
-            ListView::Long(list) => list.len(),
-            ListView::Joined(list) => list.len(),
+            ListView::Packed(packed) => Left(packed),
+            ListView::Long(list) => Right(list),
+            ListView::One(list) => Right(list.series().in_order()),
+            ListView::Joined(list) => Right(list.series().in_order()),
         }
+    }
+
+    pub fn len(&self) -> usize {
+        for_both!(self.either(), list => list.count())
     }
 
     pub fn is_empty(&self) -> bool {
@@ -47,12 +52,7 @@ impl<'a> ListView<'a> {
 
     /// The element at an index, counted from the left.
     pub fn get(&self, index: usize) -> Option<&[u8]> {
-        match self {
-            ListView::One(list) => list.element(index),
-            ListView::Packed(packed) => packed.value_at(index),
-            ListView::Long(list) => list.value_at(index),
-            ListView::Joined(list) => list.element(index),
-        }
+        for_both!(self.either(), list => list.value_at(index))
     }
 
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = &[u8]> + ExactSizeIterator {
@@ -64,15 +64,13 @@ impl<'a> ListView<'a> {
         &self,
         indexes: Range<usize>,
     ) -> impl DoubleEndedIterator<Item = &[u8]> + ExactSizeIterator {
-        match self {
-            ListView::One(list) => Left(list.elements(indexes)),
-            ListView::Packed(packed) => {
+        match self.either() {
+            Left(packed) => {
                 let elements = packed.values().map(|(_, element)| element.bytes);
                 let elements: Vec<_> = elements.skip(indexes.start).take(indexes.len()).collect();
-                Right(Left(elements.into_iter()))
+                Left(elements.into_iter())
             }
-            ListView::Long(list) => Right(Right(list.values(indexes))),
-            ListView::Joined(list) => Left(list.elements(indexes)),
+            Right(list) => Right(list.values(indexes)),
         }
     }
 }
@@ -83,11 +81,6 @@ impl Ordered for ListView<'_> {
     }
 
     fn name_at(&self, index: usize) -> Option<Name> {
-        match self {
-            ListView::One(list) => list.name_at(index),
-            ListView::Packed(packed) => packed.name_at(index),
-            ListView::Long(list) => list.name_at(index),
-            ListView::Joined(list) => list.name_at(index),
-        }
+        for_both!(self.either(), list => list.name_at(index))
     }
 }

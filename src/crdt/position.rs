@@ -50,28 +50,27 @@ impl ElementId {
 /// The position of an element that is pushed at an end, where `last` is the outermost position so
 /// far.
 pub(super) fn pushed(end: End, last: Option<&[u8]>, id: ElementId) -> Name {
-    let mut name = Bytes::new();
-    match end {
-        End::Right => {
-            name.push(RIGHT);
-            name.extend_from_slice_copy(&id.bytes());
-        }
-        End::Left => {
-            name.push(LEFT);
-            name.extend(id.bytes().map(|byte| !byte));
-        }
-    }
+    let name = outermost(end, id);
     let is_outside = last.is_none_or(|last| match end {
-        End::Right => *name > *last,
-        End::Left => *name < *last,
+        End::Right => name[..] > *last,
+        End::Left => name[..] < *last,
     });
     // A new stamp exceeds all that were seen, so the position is outermost unless a peer has sent
     // made-up positions.
     match end {
         _ if is_outside => Name::from_slice(&name),
-        End::Right => with_id(between(last, None), id),
-        End::Left => with_id(between(None, last), id),
+        End::Right => with_id(&between(last, None), id),
+        End::Left => with_id(&between(None, last), id),
     }
+}
+
+/// The usual position of an element that is pushed at an end.
+#[inline]
+fn outermost(end: End, id: ElementId) -> [u8; 1 + ID_BYTES] {
+    let (first, inverted) = if end == End::Right { (RIGHT, 0) } else { (LEFT, u8::MAX) };
+    let mut name = [first; 1 + ID_BYTES];
+    name[1..].copy_from_slice(&id.bytes().map(|byte| byte ^ inverted));
+    name
 }
 
 /// The stamp of the write that has added the element at a position.
@@ -88,7 +87,7 @@ pub(super) fn inserted(left: Option<&[u8]>, right: Option<&[u8]>, id: ElementId)
     match (left, right) {
         (_, None) => pushed(End::Right, left, id),
         (None, _) => pushed(End::Left, right, id),
-        (left, right) => with_id(between(left, right), id),
+        (left, right) => with_id(&between(left, right), id),
     }
 }
 
@@ -106,7 +105,7 @@ pub(super) fn replaced(
         Some(len @ 2..) => &old[..len],
         _ => old,
     };
-    let name = with_id(Bytes::from(prefix), id);
+    let name = with_id(prefix, id);
     let fits = left.is_none_or(|left| *left < *name) && right.is_none_or(|right| *name < *right);
     if fits { name } else { inserted(left, right, id) }
 }
@@ -174,22 +173,21 @@ fn replacement(prefix: &[u8], latest: Tag) -> Option<(u8, [u64; 2])> {
     };
     let (kind, stamp) = (REPLACED | side | nth, position_stamp(prefix));
     let age_ms = latest.stamp.ms().checked_sub(stamp.ms())?;
-    (*replaced_position(kind, stamp, latest) == *prefix).then_some((kind, [age_ms, stamp.count()]))
+    (replaced_position(kind, stamp, latest) == *prefix).then_some((kind, [age_ms, stamp.count()]))
 }
 
 /// The position that an element of the kind [`REPLACED`] has replaced, which was pushed at `stamp`.
-fn replaced_position(kind: u8, stamp: Stamp, latest: Tag) -> Name {
+fn replaced_position(kind: u8, stamp: Stamp, latest: Tag) -> [u8; 1 + ID_BYTES] {
     let end = if kind & OLD_LEFT == 0 { End::Right } else { End::Left };
     let nth = (kind & !(REPLACED | OLD_LEFT)).into();
-    pushed(end, None, ElementId { tag: Tag::new(stamp, latest.replica), nth })
+    outermost(end, ElementId { tag: Tag::new(stamp, latest.replica), nth })
 }
 
 fn restore_replacement(kind: u8, numbers: &[u8], latest: Tag) -> Name {
     let mut reader = Reader::new(numbers);
     let [age_ms, count] = [(); 2].map(|()| reader.varint().unwrap_or_default());
     let stamp = Stamp::new(latest.stamp.ms().wrapping_sub(age_ms), count).unwrap_or_default();
-    let prefix = Bytes::from(&*replaced_position(kind, stamp, latest));
-    with_id(prefix, ElementId { tag: latest, nth: 0 })
+    with_id(&replaced_position(kind, stamp, latest), ElementId { tag: latest, nth: 0 })
 }
 
 /// Restores the position that [`shorten`] has shortened.
@@ -207,15 +205,17 @@ pub(super) fn restore(short: &[u8], latest: Tag) -> Name {
     };
     let id = ElementId { tag: latest, nth };
     match kind {
-        PUSHED_RIGHT => pushed(End::Right, None, id),
-        PUSHED_LEFT => pushed(End::Left, None, id),
-        _ => with_id(Bytes::from(prefix), id),
+        PUSHED_RIGHT => Name::from_slice(&outermost(End::Right, id)),
+        PUSHED_LEFT => Name::from_slice(&outermost(End::Left, id)),
+        _ => with_id(prefix, id),
     }
 }
 
-fn with_id(mut prefix: Bytes, id: ElementId) -> Name {
-    prefix.extend_from_slice_copy(&id.bytes());
-    Name::from_slice(&prefix)
+fn with_id(prefix: &[u8], id: ElementId) -> Name {
+    let mut name = Bytes::new();
+    name.extend_from_slice_copy(prefix);
+    name.extend_from_slice_copy(&id.bytes());
+    Name::from_slice(&name)
 }
 
 /// A prefix that sorts after `left` and, whatever follows it, before `right`. Requires `left <
@@ -258,7 +258,7 @@ fn digit_between(low: u64, high: Option<u64>, newer: Ordering) -> Option<u64> {
 }
 
 /// The bytes of a position from `at` on as one number, padded with zeros.
-fn digit(name: &[u8], at: usize) -> u64 {
+pub(crate) fn digit(name: &[u8], at: usize) -> u64 {
     let mut digit = [0; DIGIT_BYTES];
     let bytes = name.get(at..).unwrap_or_default();
     digit.iter_mut().zip(bytes).for_each(|(digit, byte)| *digit = *byte);
@@ -364,7 +364,7 @@ mod tests {
             assert_eq!(short(name), name.len() + 2);
         }
         short(&pushed(End::Right, None, id(6, 1, 0)));
-        short(&with_id(Bytes::new(), id(5 << 16, 1, 9)));
+        short(&with_id(&[], id(5 << 16, 1, 9)));
     }
 
     proptest! {

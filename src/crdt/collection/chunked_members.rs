@@ -1,6 +1,5 @@
 //! The implementation of [`Members`] for chunked sequences.
 
-use super::layout::chunked::{ChunkRun, SequenceChunk};
 use super::tracking::{DeltaTracking, digest_of};
 use super::wire::{CollectionHead, encode_member};
 use super::{Chunked, Collection, Value};
@@ -40,18 +39,9 @@ impl<V: Value> Members for Chunked<V> {
         self.members().fold(0, |sum, (name, member)| sum.wrapping_add(digest_of(&name, &member)))
     }
 
-    /// Estimates the size of all chunks from a sample of the first ones.
     fn heap_bytes(&self) -> usize {
-        const SAMPLE: usize = 5;
-        let chunks: usize = self.runs.iter().map(|run| run.chunks.len()).sum();
-        let sample: usize =
-            self.chunks().take(SAMPLE).map(|chunk| chunk.members.heap_bytes()).sum();
         let tracking = self.tracking.as_ref().map_or(0, |tracking| tracking.heap_bytes());
-        size_of::<Chunked<V>>()
-            + self.runs.capacity() * size_of::<ChunkRun<V>>()
-            + chunks * size_of::<SequenceChunk<V>>()
-            + sample * chunks / chunks.clamp(1, SAMPLE)
-            + tracking
+        size_of::<Chunked<V>>() + self.chunk_bytes() + tracking
     }
 
     fn take_delta(&mut self, me: Replica) -> Collections {

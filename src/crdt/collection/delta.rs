@@ -15,12 +15,16 @@ use super::tracking::{DeltaTracking, DotRange};
 use super::unsent::UnsentMembers;
 use super::wire::{CollectionHead, encode_member};
 use super::{Collection, MemberCursor, MemberScan, MemberVisitor, ScanBudget, Structured, Value};
+use crate::position::digit;
 use crate::wire::Encoder;
 use crate::{FullMembers, GcCycle};
 use either::Either::{Left, Right};
 use headcount_base::{Name, Replica};
 use smallvec::SmallVec;
 use std::borrow::Cow;
+
+/// The lowest cursor within the members of a sequence. Lower ones are positions in the scan order.
+const SEQUENCE_CURSOR_MIN: u64 = 1 << u32::BITS;
 
 impl<V: Value> Collection<V> {
     /// Takes the delta for the batch log of `me`: the reset vector, and the members that this node
@@ -161,15 +165,21 @@ impl<V: Value> Collection<V> {
 
     /// Returns a part of the whole state and the cursor of the next part, so that a large
     /// collection can be read in steps while it changes. The first part, for the cursor `None`, has
-    /// everything except the tombstones and the members of the table. Each further part has about
-    /// `count` of these.
+    /// everything except the tombstones and the members of a table or sequence. Each further part
+    /// has about `count` of these.
     pub(crate) fn part_from(&self, cursor: Option<u64>, count: usize) -> (Collection<V>, u64) {
-        let Some(cursor) = cursor else {
-            let in_series = self.series.iter();
+        let Some(mut cursor) = cursor else {
+            let in_series = self.series.iter().take_while(|_| !V::IS_SEQUENCE);
             let in_series = in_series.map(|(name, member)| (Right(name), Cow::Owned(member)));
             return (self.with_context(self.whole_context(), in_series), 0);
         };
         let mut part = self.with_context(DeltaTracking::default(), std::iter::empty());
+        if V::IS_SEQUENCE && !(1..SEQUENCE_CURSOR_MIN).contains(&cursor) {
+            match self.read_sequence(cursor, count, &mut part) {
+                Some(next) => return (part, next),
+                None => cursor = 0,
+            }
+        }
         let mut scan = MemberScan {
             cursor: &mut MemberCursor::Start,
             budget: &mut ScanBudget { members: count.max(1), bytes: usize::MAX },
@@ -179,6 +189,26 @@ impl<V: Value> Collection<V> {
             Ok(MemberCursor::InTable(next)) => (part, next.into()),
             _ => (part, 0),
         }
+    }
+
+    /// Copies about `count` members of a sequence into `part`, and returns the next cursor unless
+    /// they were the last. A cursor is the beginning of a name, so members whose names begin alike
+    /// are in the same part.
+    fn read_sequence(&self, cursor: u64, count: usize, part: &mut Collection<V>) -> Option<u64> {
+        let cursor_of = |name: &[u8]| digit(name, 0).max(SEQUENCE_CURSOR_MIN);
+        let from = if cursor > SEQUENCE_CURSOR_MIN { cursor } else { 0 };
+        // A short name sorts before its bytes with zeros after them.
+        let (bytes, zeros) = (from.to_be_bytes(), from.trailing_zeros() as usize / 8);
+        let mut last = cursor;
+        for (name, member) in self.series.iter_from(&bytes[..bytes.len() - zeros]) {
+            let next = cursor_of(&name);
+            if part.len() >= count.max(1) && next > last {
+                return Some(next);
+            }
+            last = next;
+            part.put(&name, member);
+        }
+        None
     }
 
     /// The tombstones and the reset vector, without causal context.

@@ -63,7 +63,7 @@ pub use counting::Counting;
 pub use decoded::{CollectionDelta, Merged};
 pub use emptied::Emptied;
 pub use expiry::{Expiry, MemberDeadline};
-pub(crate) use layout::chunked::Chunked;
+pub(crate) use layout::chunked::{Chunked, ChunkedSeries};
 pub use layout::{Packable, Packed, PackedValue};
 pub(crate) use layout::{Packer, Series, Unpacker};
 pub use lent::{LentSet, Renewals, SetStripe};

@@ -4,7 +4,7 @@ use super::layout::packed::{BLOCK_BYTES_MAX, REWRITTEN};
 use super::layout::record;
 use super::packed_deltas::is_changed;
 use super::tracking::DeltaTracking;
-use super::{Collection, Index, Member, Packed, Structured, Value};
+use super::{Collection, Index, Member, Packed, Series, Structured, Value};
 use headcount_base::{Replica, Stamp};
 
 /// The estimated average length of a record.
@@ -57,8 +57,7 @@ impl<V: Value> Packed<V> {
     fn has_unpackable(full: &Collection<V>) -> bool {
         let mut members = full.members.iter();
         if V::IS_SEQUENCE {
-            let lengths = members.map(|it| it.value().either(|it| it.bytes.len(), V::heap_bytes));
-            return lengths.sum::<usize>() > BLOCK_BYTES_MAX;
+            return full.series.value_bytes() > BLOCK_BYTES_MAX;
         }
         let is_long = |name: &[u8], value: &[u8]| name.len() + value.len() >= usize::from(u8::MAX);
         !V::PACKS_LONG_MEMBERS

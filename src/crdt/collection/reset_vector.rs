@@ -57,7 +57,9 @@ impl<V: Value> Collection<V> {
         if self.series.drop_covered(&mut self.index, &vector) {
             self.tracking.iter_mut().for_each(|tracking| tracking.clear_digest());
         }
-        if V::Series::EXISTS || self.members.may_have_covered(&vector) {
+        if self.series.may_have_covered(&vector)
+            || !self.members.is_empty() && self.members.may_have_covered(&vector)
+        {
             if !V::Series::EXISTS && self.len() > MEMBERS_MAX {
                 self.delete_table(&vector, gc_cycle);
             }

@@ -173,12 +173,14 @@ impl<V: Value> Collection<V> {
     /// The causal context without the retired writers that it does not need; `None` if it has none.
     /// A deletion sends tombstones for the dots that the context does not cover.
     fn pruned_context(&self, retired: &RetiredWriters) -> Option<ReplicaMap<Stamp>> {
-        let is_small = self.members.len() + self.tombstones.len() <= PRUNED_MAX;
+        let in_sequence = if V::IS_SEQUENCE { self.series.len() } else { 0 };
+        let is_small = self.members.len() + in_sequence + self.tombstones.len() <= PRUNED_MAX;
         let seen = &self.tracking.as_ref().filter(|_| is_small)?.seen;
         seen.iter().find(|(writer, _)| retired.contains(*writer))?;
         let mut writers = BTreeSet::<Replica>::new();
         let mut add = |it: &Member<V>| writers.extend(it.dots().iter().map(|dot| dot.replica));
         self.members.iter().for_each(|it| add(&it.member()));
+        self.series.iter().take(in_sequence).for_each(|(_, it)| add(&it));
         if V::RECORDS_GAPS {
             // Any dot beyond the context would count as a causal gap.
             self.dead().for_each(|(_, it)| add(&it));

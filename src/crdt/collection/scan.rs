@@ -19,7 +19,7 @@ const MEMBER_BYTES_MIN: usize = 64;
 pub enum MemberCursor {
     #[default]
     Start,
-    /// The name of the next entry of a stream.
+    /// The name of the next entry of a stream, or element of a list.
     InSeries(Name),
     /// The next position in the scan order of the other members and the tombstones.
     InTable(u32),

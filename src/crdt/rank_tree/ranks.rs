@@ -5,7 +5,7 @@ use std::ops::Range;
 
 /// Iterator over keys, from either end. It looks up each leaf once.
 #[derive(Clone, Debug)]
-pub struct RankIter<'t, K> {
+pub(crate) struct RankIter<'t, K> {
     tree: &'t RankTree<K>,
     left: Range<usize>,
     /// The keys that remain in the leaf at the front, and in the leaf at the back.

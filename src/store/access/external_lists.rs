@@ -28,7 +28,7 @@ pub(crate) fn pop(list: &mut List, write: &Write, me: Replica, end: End, element
                 End::Right => list.len() - 1 - nth,
             };
             let position = list.position(index)?;
-            list.has_write_by(position, write.replica().node).then(|| (nth, position.clone()))
+            list.has_write_by(&position, write.replica().node).then_some((nth, position))
         });
         let Some((nth, position)) = outermost else { return };
         passed = nth;
@@ -52,7 +52,7 @@ pub(crate) fn splice(
     let node = write.replica().node;
     let own = (0..list.len()).filter_map(|index| {
         let position = list.position(index)?;
-        list.has_write_by(position, node).then(|| (index, position.clone()))
+        list.has_write_by(&position, node).then_some((index, position))
     });
     let own: Vec<_> = own.take(skipped + removed.len()).collect();
     // The index in `own` of the element after which the new ones are inserted.

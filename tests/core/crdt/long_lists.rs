@@ -99,7 +99,7 @@ impl<L: Held> Lists<L> {
 
     fn remove(&mut self, index: usize) {
         let name = self.list.name_at(index).expect("an element");
-        assert_eq!(Some(&name), self.full.position(index));
+        assert_eq!(Some(&name), self.full.position(index).as_ref());
         self.full.drop_member(&name);
         match self.list.remove_at_logged(index) {
             MemberRemoval::Absent => panic!("there is an element"),
@@ -137,7 +137,7 @@ impl<L: Held> Lists<L> {
             Op::Replace(at) if len > 0 => {
                 let (at, mut writer) = (at.index(len), ListWriter::new(self.write()));
                 let name = writer.replaced(&self.full, at).expect("an element");
-                let needs_purge = self.full.position(at).is_some_and(|old| name > *old);
+                let needs_purge = self.full.position(at).is_some_and(|old| name > old);
                 self.put_as(writer.write(), at + usize::from(needs_purge), &name);
             }
             Op::Remove(at, count) if len > 0 => {
@@ -202,7 +202,7 @@ proptest! {
                 let (one, other) = (one.index(lists.full.len() + 1), other.index(lists.full.len() + 1));
                 let kept = one.min(other)..one.max(other);
                 let names: Vec<_> = (0..lists.full.len()).filter(|index| !kept.contains(index))
-                    .filter_map(|index| lists.full.position(index).cloned()).collect();
+                    .filter_map(|index| lists.full.position(index)).collect();
                 names.iter().for_each(|name| lists.full.drop_member(name));
                 lists.list.keep(kept);
                 lists.forget();

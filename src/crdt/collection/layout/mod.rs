@@ -4,8 +4,8 @@
 //! |---|---|
 //! | [`packed`] | small collections: one block of [`record`]s, after a header |
 //! | [`table`] | large ones: a hash table of such blocks |
-//! | [`chunked`] | long lists on a node without peers: a sequence of such blocks |
-//! | [`series`] | members for which a type has its own storage: the entries of a stream |
+//! | [`chunked`] | lists that are long or have tombstones: a sequence of such blocks |
+//! | [`series`] | members for which a type has its own storage: those of streams and lists |
 //!
 //! A layout finds, stores and removes members. It knows nothing of writes, merges and deltas, which
 //! lie in the folder above; `tests/library/layers.rs` checks that.

@@ -1,8 +1,9 @@
 //! Series: type-specific storage for live members, beside the hash table.
 //!
 //! The entries of a stream resemble each other and are read in order, so a form of their own takes
-//! much less memory. A type chooses that form by [`Value::Series`], and the name of a member
-//! decides whether the form holds it. Members with a deadline are always in the table.
+//! much less memory. The same holds for the elements of a list. A type chooses that form by
+//! [`Value::Series`], and the name of a member decides whether the form holds it. Members with a
+//! deadline are always in the table.
 
 use crate::ReplicaMap;
 use crate::collection::{Member, Value};
@@ -55,6 +56,11 @@ pub trait Series<V: Value>: Clone + Debug + Default + Send + Sync {
         Vec::new()
     }
 
+    /// Returns false only if a reset vector covers no dot in the series.
+    fn may_have_covered(&self, _vector: &ReplicaMap<Stamp>) -> bool {
+        Self::EXISTS
+    }
+
     /// Drops members that a reset vector covers, as far as that is possible without reading them.
     /// Returns whether it has dropped any.
     fn drop_covered(&mut self, _index: &mut V::Index, _vector: &ReplicaMap<Stamp>) -> bool {
@@ -68,6 +74,11 @@ pub trait Series<V: Value>: Clone + Debug + Default + Send + Sync {
 
     /// Drops what is known of these writers, which have no members.
     fn drop_writers(&mut self, _index: &mut V::Index, _is_gone: &dyn Fn(Replica) -> bool) {}
+
+    /// The length of all values of a sequence. The call reads every member.
+    fn value_bytes(&self) -> usize {
+        0
+    }
 
     fn heap_bytes(&self) -> usize {
         0

@@ -45,7 +45,7 @@ impl Listed {
 
     fn remove(&mut self, write: &Write, at: usize) {
         let element = self.elements()[at].clone();
-        let position = self.list.position(at).expect("an element").clone();
+        let position = self.list.position(at).expect("an element");
         assert!(self.list.remove(&position, write.tombstones));
         self.removed.insert(element);
     }
@@ -162,7 +162,7 @@ pub fn push_to(key: &mut Key, end: End, write: &Write) {
 pub fn pop_from(key: &mut Key, end: End, write: &Write) {
     let list = list_of(key, write.now_ms);
     let at = if end == End::Left { 0 } else { list.len() - 1 };
-    let position = list.position(at).expect("a list has elements").clone();
+    let position = list.position(at).expect("a list has elements");
     assert!(key.remove_member::<ListElement>(write, &position));
     assert_eq!(list_of(key, write.now_ms).len(), list.len() - 1);
 }
@@ -240,7 +240,7 @@ fn an_element_may_be_popped_on_two_nodes_and_is_gone_then() {
     push(&mut a, 1, 1, End::Right, &["job", "next"]);
     let mut b = a.clone();
     for (list, node) in [(&mut a, 1), (&mut b, 2)] {
-        let position = list.position(0).expect("an element").clone();
+        let position = list.position(0).expect("an element");
         assert_eq!(list.element(0), Some(&b"job"[..]));
         list.remove(&position, write(2, node).tombstones);
     }

@@ -3,16 +3,21 @@
 //! Chunks are grouped into runs of up to [`RUN_CHUNKS`], so that a write or a search visits few of
 //! them: a million members take about a hundred runs. A search by index starts at the nearer end.
 //!
-//! This form cannot hold tombstones, so only nodes without peers use it.
+//! Chunks hold no tombstones. So they are a whole sequence only on a node without peers, and
+//! otherwise its live members ([`ChunkedSeries`]).
 
+mod chunk;
+mod series;
 mod values;
+
+use chunk::SequenceChunk;
+pub(crate) use series::ChunkedSeries;
 
 use super::{Packed, plain_bytes};
 use crate::collection::tracking::DeltaTracking;
 use crate::collection::{Member, Ordered, Value};
 use headcount_base::{Name, Replica, Stamp, Tag};
 use std::borrow::Borrow;
-use std::cmp::Ordering;
 use std::collections::VecDeque;
 use std::ops::Deref;
 
@@ -46,12 +51,6 @@ pub(in crate::collection) struct ChunkRun<V> {
     pub(in crate::collection) chunks: VecDeque<SequenceChunk<V>>,
 }
 
-#[derive(Clone, Debug)]
-pub(in crate::collection) struct SequenceChunk<V> {
-    pub(in crate::collection) latest: Stamp,
-    pub(in crate::collection) members: Packed<V>,
-}
-
 /// The position of a member in a chunked sequence, or of the gap between two members.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::collection) struct ChunkedPosition {
@@ -67,7 +66,7 @@ impl<V: Value> Ordered for Chunked<V> {
 
     fn name_at(&self, index: usize) -> Option<Name> {
         let position = self.position(index)?;
-        self.chunk(position)?.members.name_at(position.at)
+        self.chunk(position)?.name_at(position.at)
     }
 }
 
@@ -86,10 +85,14 @@ impl<V: Value> Chunked<V> {
         Some(all)
     }
 
-    /// The packed value of the member at an index.
-    pub fn value_at(&self, index: usize) -> Option<&[u8]> {
-        let position = self.position(index)?;
-        self.runs[position.run].chunks[position.chunk].members.value_at(position.at)
+    /// Estimates the heap bytes of all chunks from a sample of the first ones.
+    pub(in crate::collection) fn chunk_bytes(&self) -> usize {
+        const SAMPLE: usize = 5;
+        let chunks: usize = self.runs.iter().map(|run| run.chunks.len()).sum();
+        let sample: usize = self.chunks().take(SAMPLE).map(SequenceChunk::heap_bytes).sum();
+        self.runs.capacity() * size_of::<ChunkRun<V>>()
+            + chunks * size_of::<SequenceChunk<V>>()
+            + sample * chunks / chunks.clamp(1, SAMPLE)
     }
 
     pub(in crate::collection) fn chunks(&self) -> impl Iterator<Item = &SequenceChunk<V>> {
@@ -97,7 +100,7 @@ impl<V: Value> Chunked<V> {
     }
 
     pub(in crate::collection) fn members(&self) -> impl Iterator<Item = (Name, Member<V>)> {
-        self.chunks().flat_map(|chunk| chunk.members.members())
+        self.chunks().flat_map(SequenceChunk::iter)
     }
 
     /// Removes the member at `index`, which is at an end of the sequence. Removes its whole chunk
@@ -105,11 +108,11 @@ impl<V: Value> Chunked<V> {
     pub(in crate::collection) fn drop_chunk_or(&mut self, index: usize, most: usize) {
         let Some(position) = self.position(index) else { return };
         let run = &mut self.runs[position.run];
-        let len = run.chunks[position.chunk].members.len();
+        let len = run.chunks[position.chunk].len();
         if len > most {
             return self.take(position);
         }
-        run.chunks[position.chunk].members = Packed::default();
+        run.chunks[position.chunk].len = 0;
         run.len -= len;
         self.len -= len;
         self.drop_if_empty(position);
@@ -134,7 +137,7 @@ impl<V: Value> Chunked<V> {
     pub(in crate::collection) fn position(&self, index: usize) -> Option<ChunkedPosition> {
         let (run, index) = find(&self.runs, index, self.len, |run| run.len)?;
         let (chunks, len) = (&self.runs[run].chunks, self.runs[run].len);
-        let (chunk, at) = find(chunks, index, len, |chunk| chunk.members.len())?;
+        let (chunk, at) = find(chunks, index, len, SequenceChunk::len)?;
         Some(ChunkedPosition { run, chunk, at })
     }
 
@@ -143,33 +146,40 @@ impl<V: Value> Chunked<V> {
         let run = self.runs.len().saturating_sub(1);
         let chunks = self.runs.back().map(|run| &run.chunks);
         let chunk = chunks.map_or(0, |chunks| chunks.len() - 1);
-        let at = chunks.and_then(VecDeque::back).map_or(0, |chunk| chunk.members.len());
+        let at = chunks.and_then(VecDeque::back).map_or(0, SequenceChunk::len);
         ChunkedPosition { run, chunk, at }
     }
 
     /// The position at which a name is or belongs, and whether the sequence has that member.
     pub(in crate::collection) fn position_of(&self, name: &[u8]) -> (ChunkedPosition, bool) {
-        let end = self.end();
-        let last = self.len.checked_sub(1).and_then(|last| self.name_at(last));
-        if last.is_none_or(|last| *last < *name) {
-            return (end, false);
+        let mut position = self.end();
+        let Some(last) = self.chunk(position) else { return (position, false) };
+        let is_before =
+            |chunk: &SequenceChunk<V>| chunk.name_at(0).is_some_and(|first| *first <= *name);
+        // Most names are near an end.
+        if last.len() < self.len && !is_before(last) {
+            position = ChunkedPosition { run: 0, chunk: 0, at: 0 };
+            if self.next_chunk(position).and_then(|it| self.chunk(it)).is_some_and(is_before) {
+                let runs = self.runs.partition_point(|it| it.chunks.front().is_some_and(is_before));
+                position.run = runs.saturating_sub(1);
+                let chunks = self.runs[position.run].chunks.partition_point(is_before);
+                position.chunk = chunks.saturating_sub(1);
+            }
         }
-        let is_before = |chunk: &SequenceChunk<V>| {
-            let first = chunk.members.name_at(0);
-            first.is_some_and(|first| *first <= *name)
-        };
-        let run = self.runs.partition_point(|run| run.chunks.front().is_some_and(is_before));
-        let run = run.saturating_sub(1);
-        let chunk = self.runs[run].chunks.partition_point(is_before).saturating_sub(1);
-        let members = &self.runs[run].chunks[chunk].members;
-        let orders = members.names().map(|known| (*known).cmp(name));
-        let order = orders.enumerate().find(|(_, order)| order.is_ge());
-        let (at, order) = order.unwrap_or((members.len(), Ordering::Greater));
-        (ChunkedPosition { run, chunk, at }, order.is_eq())
+        let found = self.runs[position.run].chunks[position.chunk].search(name);
+        let (Ok(at) | Err(at)) = found;
+        (ChunkedPosition { at, ..position }, found.is_ok())
     }
 
     pub(in crate::collection) fn member(&self, position: ChunkedPosition) -> Option<Member<V>> {
-        self.chunk(position)?.members.members().nth(position.at).map(|(_, member)| member)
+        self.chunk(position)?.member_at(position.at)
+    }
+
+    /// The start of the chunk after the one at `position`.
+    fn next_chunk(&self, position: ChunkedPosition) -> Option<ChunkedPosition> {
+        let next = [(position.run, position.chunk + 1), (position.run + 1, 0)];
+        let mut next = next.into_iter().map(|(run, chunk)| ChunkedPosition { run, chunk, at: 0 });
+        next.find(|next| self.chunk(*next).is_some())
     }
 
     fn chunk(&self, position: ChunkedPosition) -> Option<&SequenceChunk<V>> {
@@ -185,40 +195,60 @@ impl<V: Value> Chunked<V> {
         bytes: &[u8],
     ) -> bool {
         let has_room = |position: &ChunkedPosition| {
-            self.chunk(*position).is_some_and(|SequenceChunk { members, .. }| {
-                members.len() < CHUNK_MEMBERS
+            self.chunk(*position).is_some_and(|SequenceChunk { members, unpacked, .. }| {
+                unpacked.is_none()
+                    && members.len() < CHUNK_MEMBERS
                     && members.heap_bytes() + bytes.len() <= CHUNK_BYTES
                     && members.has_room_for(tag.replica)
             })
         };
         if has_room(&position) {
             // The member fits into the chunk at its position.
-        } else if let Some(before) = self.before(position).filter(has_room) {
-            position = before;
+        } else if let Some(other) = self.in_neighbour(position).filter(has_room) {
+            position = other;
         } else {
             position = self.add_chunk(position, tag.stamp);
         }
-        let run = &mut self.runs[position.run];
-        let chunk = &mut run.chunks[position.chunk];
-        if !chunk.members.put_at(tag, position.at, name, bytes) {
-            self.drop_if_empty(position);
-            return false;
+        let chunk = &mut self.runs[position.run].chunks[position.chunk];
+        let is_in = chunk.members.put_at(tag, position.at, name, bytes);
+        match is_in {
+            true => self.count_added(position, tag.stamp),
+            false => self.drop_if_empty(position),
         }
-        chunk.latest = chunk.latest.max(tag.stamp);
-        run.latest = run.latest.max(tag.stamp);
-        run.len += 1;
-        self.len += 1;
-        true
+        is_in
     }
 
-    /// If `position` is at the start of a chunk, returns the end of the previous chunk.
-    fn before(&self, position: ChunkedPosition) -> Option<ChunkedPosition> {
-        let ChunkedPosition { run, chunk, at: 0 } = position else { return None };
+    /// Adds a member in a chunk of its own.
+    #[cold]
+    fn put_unpacked(&mut self, name: &[u8], member: Member<V>) {
+        let stamp = member.max_stamp();
+        let position = self.add_chunk(self.position_of(name).0, stamp);
+        let chunk = &mut self.runs[position.run].chunks[position.chunk];
+        chunk.unpacked = Some(Box::new((Name::from_slice(name), member)));
+        self.count_added(position, stamp);
+    }
+
+    /// Records that the chunk at `position` has received a member with this stamp.
+    fn count_added(&mut self, position: ChunkedPosition, stamp: Stamp) {
+        let run = &mut self.runs[position.run];
+        let chunk = &mut run.chunks[position.chunk];
+        (chunk.len, chunk.latest) = (chunk.len + 1, chunk.latest.max(stamp));
+        (run.len, run.latest) = (run.len + 1, run.latest.max(stamp));
+        self.len += 1;
+    }
+
+    /// If `position` is at an end of its chunk, returns the same gap in the adjacent chunk.
+    fn in_neighbour(&self, position: ChunkedPosition) -> Option<ChunkedPosition> {
+        let ChunkedPosition { run, chunk, at: 0 } = position else {
+            return self
+                .next_chunk(position)
+                .filter(|_| self.chunk(position).is_some_and(|it| it.len() == position.at));
+        };
         let (run, chunk) = match chunk.checked_sub(1) {
             Some(chunk) => (run, chunk),
             None => (run.checked_sub(1)?, self.runs[run - 1].chunks.len() - 1),
         };
-        Some(ChunkedPosition { run, chunk, at: self.runs[run].chunks[chunk].members.len() })
+        Some(ChunkedPosition { run, chunk, at: self.runs[run].chunks[chunk].len() })
     }
 
     /// Inserts an empty chunk at `position`, splitting the chunk there if necessary. Returns the
@@ -229,17 +259,18 @@ impl<V: Value> Chunked<V> {
             && let Some(left) = parted.chunks.get_mut(chunk)
             && at > 0
         {
-            let (latest, members) = (left.latest, left.members.split_off(at));
+            let right = SequenceChunk::of(left.latest, left.members.split_off(at));
+            left.len -= right.len;
             chunk += 1;
-            if !members.is_empty() {
-                parted.chunks.insert(chunk, SequenceChunk { latest, members });
+            if right.len > 0 {
+                parted.chunks.insert(chunk, right);
             }
         }
         if self.runs.get(run).is_none_or(|run| run.chunks.len() >= RUN_CHUNKS) {
             (run, chunk) = self.add_run(run, chunk);
         }
         let members = Packed::new(created, false);
-        self.runs[run].chunks.insert(chunk, SequenceChunk { latest: created, members });
+        self.runs[run].chunks.insert(chunk, SequenceChunk::of(created, members));
         ChunkedPosition { run, chunk, at: 0 }
     }
 
@@ -272,8 +303,7 @@ impl<V: Value> Chunked<V> {
     /// Removes the member at a position.
     pub(in crate::collection) fn take(&mut self, position: ChunkedPosition) {
         let run = &mut self.runs[position.run];
-        let members = &mut run.chunks[position.chunk].members;
-        members.span_of(position.at).into_iter().for_each(|span| members.remove_record(span));
+        run.chunks[position.chunk].remove(position.at);
         run.len -= 1;
         self.len -= 1;
         self.drop_if_empty(position);
@@ -281,7 +311,7 @@ impl<V: Value> Chunked<V> {
 
     fn drop_if_empty(&mut self, position: ChunkedPosition) {
         let run = &mut self.runs[position.run];
-        if run.chunks[position.chunk].members.is_empty() {
+        if run.chunks[position.chunk].len == 0 {
             run.chunks.remove(position.chunk);
         }
         if run.chunks.is_empty() {
@@ -293,7 +323,7 @@ impl<V: Value> Chunked<V> {
 impl<V: Value> ChunkRun<V> {
     fn of(chunks: VecDeque<SequenceChunk<V>>) -> ChunkRun<V> {
         ChunkRun {
-            len: chunks.iter().map(|chunk| chunk.members.len()).sum(),
+            len: chunks.iter().map(SequenceChunk::len).sum(),
             latest: chunks.iter().map(|chunk| chunk.latest).max().unwrap_or_default(),
             chunks,
         }

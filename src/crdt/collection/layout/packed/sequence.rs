@@ -1,11 +1,13 @@
 //! Packed sequences, whose members are addressed by index.
 
 use super::super::body::PackedDot;
-use super::super::record;
+use super::super::record::{self, PackedRecord};
 use super::{MEMBERS, Packed};
 use crate::collection::{Member, Ordered, Value};
 use crate::position;
 use headcount_base::{Name, Replica, Scratch, SlimBytes, Stamp, Tag};
+use smallvec::SmallVec;
+use std::cmp::Ordering;
 use std::marker::PhantomData;
 use std::ops::Range;
 
@@ -21,10 +23,26 @@ impl<V: Value> Ordered for Packed<V> {
 }
 
 impl<V: Value> Packed<V> {
-    /// The full names of all members.
-    pub(in crate::collection) fn names(&self) -> impl Iterator<Item = Name> {
-        let header = self.header();
-        self.records().map(move |record| Name::from_slice(&record.full_name::<V>(&header)))
+    /// The index of the member with this name, or else the index at which it belongs. Restoring a
+    /// name takes longer than passing a record, so few names are compared, and those at the ends
+    /// first.
+    pub(in crate::collection) fn search(&self, name: &[u8]) -> Result<usize, usize> {
+        let (header, mut records) = (self.header(), self.records());
+        let order = |record: &PackedRecord<'_>| (*record.full_name::<V>(&header)).cmp(name);
+        match records.next().as_ref().map(order) {
+            Some(Ordering::Less) => {}
+            Some(Ordering::Equal) => return Ok(0),
+            Some(Ordering::Greater) | None => return Err(0),
+        }
+        let mut inner = SmallVec::<_, 64>::new();
+        records.for_each(|record| inner.push(record));
+        match inner.pop().as_ref().map(order) {
+            Some(Ordering::Less) | None => Err(self.len()),
+            Some(Ordering::Equal) => Ok(self.len() - 1),
+            Some(Ordering::Greater) => {
+                inner.binary_search_by(order).map(|at| at + 1).map_err(|at| at + 1)
+            }
+        }
     }
 
     /// The packed value of the member at an index.

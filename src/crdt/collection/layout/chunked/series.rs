@@ -1,0 +1,127 @@
+//! Chunks as the [`Series`] of a sequence in its full form, whose tombstones are stored apart.
+
+use super::super::Series;
+use super::{ChunkRun, Chunked, SequenceChunk};
+use crate::ReplicaMap;
+use crate::collection::{Member, Value};
+use headcount_base::{Name, Replica, Stamp};
+
+/// All live members of a sequence, in the order of their names.
+#[derive(Clone, Debug)]
+pub struct ChunkedSeries<V> {
+    all: Chunked<V>,
+    /// A lower bound of the stamps of each writer.
+    earliest: ReplicaMap<Stamp>,
+}
+
+impl<V> Default for ChunkedSeries<V> {
+    fn default() -> Self {
+        let (created, runs) = Default::default();
+        let all = Chunked { created, len: 0, runs, tracking: None, removals: 0 };
+        ChunkedSeries { all, earliest: ReplicaMap::default() }
+    }
+}
+
+impl<V> ChunkedSeries<V> {
+    /// The members, for access by index.
+    pub(crate) fn in_order(&self) -> &Chunked<V> {
+        &self.all
+    }
+}
+
+impl<V: Value + AsRef<[u8]>> Series<V> for ChunkedSeries<V> {
+    fn takes(_name: &[u8]) -> bool {
+        true
+    }
+
+    fn len(&self) -> usize {
+        self.all.len
+    }
+
+    fn contains(&self, name: &[u8]) -> bool {
+        self.all.position_of(name).1
+    }
+
+    fn get(&self, name: &[u8]) -> Option<Member<V>> {
+        let (position, true) = self.all.position_of(name) else { return None };
+        self.all.member(position)
+    }
+
+    fn put(&mut self, name: &[u8], member: Member<V>) {
+        let (mut position, is_in) = self.all.position_of(name);
+        if is_in {
+            self.all.take(position);
+            position = self.all.position_of(name).0;
+        }
+        for dot in member.dots() {
+            let earliest = self.earliest.get_or_insert_with(dot.replica, || dot.stamp);
+            *earliest = dot.stamp.min(*earliest);
+        }
+        let put = |tag| self.all.put(position, tag, name, member.value.as_ref());
+        if !member.only_tag().is_some_and(put) {
+            self.all.put_unpacked(name, member);
+        }
+    }
+
+    fn remove(&mut self, name: &[u8]) {
+        if let (position, true) = self.all.position_of(name) {
+            self.all.take(position);
+        }
+        if self.all.len == 0 {
+            *self = ChunkedSeries::default();
+        }
+    }
+
+    fn iter(&self) -> impl Iterator<Item = (Name, Member<V>)> {
+        self.all.members()
+    }
+
+    fn iter_from(&self, name: &[u8]) -> impl Iterator<Item = (Name, Member<V>)> {
+        let first = self.all.position_of(name).0;
+        let chunks = self.all.runs.range(first.run..).flat_map(|run| &run.chunks);
+        chunks.skip(first.chunk).flat_map(SequenceChunk::iter).skip(first.at)
+    }
+
+    fn partly_reset(&self) -> Vec<Name> {
+        let unpacked = self.all.chunks().filter_map(|chunk| chunk.unpacked.as_deref());
+        unpacked.map(|(name, _)| name.clone()).collect()
+    }
+
+    fn may_have_covered(&self, vector: &ReplicaMap<Stamp>) -> bool {
+        self.earliest.iter().any(|(writer, earliest)| vector.get(writer) >= Some(earliest))
+    }
+
+    fn drop_covered(&mut self, _index: &mut V::Index, vector: &ReplicaMap<Stamp>) -> bool {
+        if !self.may_have_covered(vector) {
+            return false;
+        }
+        let is_covered = |chunk: &SequenceChunk<V>| {
+            let covers = |writer: &Replica| vector.get(*writer) >= Some(&chunk.latest);
+            chunk.unpacked.is_none() && chunk.members.header().replicas.iter().all(covers)
+        };
+        for run in &mut self.all.runs {
+            run.chunks.retain(|chunk| !is_covered(chunk));
+            *run = ChunkRun::of(std::mem::take(&mut run.chunks));
+        }
+        self.all.runs.retain(|run| run.len > 0);
+        let len = self.all.runs.iter().map(|run| run.len).sum();
+        if len == 0 {
+            self.earliest = ReplicaMap::default();
+        }
+        std::mem::replace(&mut self.all.len, len) > len
+    }
+
+    /// A chunk lists every writer that it has ever had, so all chunks are built again.
+    fn drop_writers(&mut self, _index: &mut V::Index, _is_gone: &dyn Fn(Replica) -> bool) {
+        let before = std::mem::take(self);
+        before.iter().for_each(|(name, member)| self.put(&name, member));
+    }
+
+    fn value_bytes(&self) -> usize {
+        self.all.values(0..self.all.len).map(<[u8]>::len).sum()
+    }
+
+    fn heap_bytes(&self) -> usize {
+        self.all.chunk_bytes() + self.earliest.heap_bytes()
+    }
+}
