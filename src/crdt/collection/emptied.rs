@@ -5,14 +5,17 @@
 //! meanwhile, so they are held as bytes. Operations that need more than a summary decode the full
 //! form, including its bookkeeping. The bytes exist only in memory, so their format may change.
 
+use super::tombstone_map::TombstoneMap;
 use super::tracking::DeltaTracking;
-use super::wire::{decode_member, encode_member};
-use super::{Collection, Index, Structured, Tombstone, Value};
+use super::{Collection, Index, Structured, Value};
 use crate::wire::{Decoder, Encoder};
-use crate::{Collections, GcCycle, Kind, Members, Tombstones};
+use crate::{Collections, Kind, Members, Tombstones};
 use headcount_base::codec::Malformed;
 use headcount_base::{Replica, Stamp};
 use std::marker::PhantomData;
+
+/// Most emptied collections are shorter than this.
+const USUAL_BYTES: usize = 512;
 
 /// A collection without live members.
 #[derive(Debug)]
@@ -32,21 +35,16 @@ impl<V: Value> Emptied<V> {
     pub fn of(full: &Collection<V>, max: usize) -> Option<Emptied<V>> {
         let is_emptied = full.is_empty() && !full.is_blank() && full.tombstones.len() <= max;
         let tracking = full.tracking.as_ref().filter(|_| is_emptied)?;
-        let has_dots = |it: Tombstone<V>| V::COUNTS || !it.member.dots().is_empty();
-        let fits = tracking.can_be_encoded()
-            && !full.index.is_kept()
-            && full.tombstones.values().all(has_dots);
+        let fits =
+            tracking.can_be_encoded() && !full.index.is_kept() && full.tombstones.is_encoded();
         fits.then(|| Emptied::encoding(full, tracking))
     }
 
     fn encoding(full: &Collection<V>, tracking: &DeltaTracking) -> Emptied<V> {
-        let mut out = Encoder::new(full.created);
+        let mut out = Encoder::reusing(full.created, Vec::with_capacity(USUAL_BYTES));
         out.stamps(&full.reset_vector);
         tracking.encode(&mut out);
-        for (name, Tombstone { member, gc_cycle }) in full.tombstones.iter() {
-            out.varint(gc_cycle.0.into());
-            encode_member(&mut out, name, &member);
-        }
+        full.tombstones.copy_to(&mut out);
         let emptied = Emptied {
             // The bytes are copied, because an allocator may keep the spare capacity of a block
             // that it shrinks.
@@ -64,14 +62,9 @@ impl<V: Value> Emptied<V> {
         let mut from = Decoder::new(&self.bytes)?;
         let (reset_vector, tracking) =
             (from.stamps()?, Some(DeltaTracking::decode(&mut from)?.into()));
-        let mut full =
-            Collection { created: self.created, reset_vector, tracking, ..Collection::default() };
-        while !from.is_empty() {
-            let (gc_cycle, name) = (GcCycle(from.varint()? as u32), from.bytes()?);
-            let member = decode_member(&mut from)?;
-            full.tombstones.insert(name, &Tombstone { member, gc_cycle });
-        }
-        Ok(full)
+        let (created, tombstones) =
+            (self.created, TombstoneMap::copy_from(&mut from, self.count as usize)?);
+        Ok(Collection { created, reset_vector, tracking, tombstones, ..Collection::default() })
     }
 
     fn to_collection(&self) -> Collection<V> {

@@ -3,13 +3,14 @@
 //! A record has the member's position in scan order and the length of the rest, which is the GC
 //! cycle, the name and the member. The bytes exist only in memory, so their format may change.
 
+use super::layout::table::scan_position;
 use super::member::Member;
 use super::wire::{decode_member, encode_member};
 use super::{Tombstone, Value};
 use crate::GcCycle;
 use crate::wire::{Decoder, Encoder};
-use headcount_base::Scratch;
 use headcount_base::codec::{Malformed, Reader, put_bytes};
+use headcount_base::{Scratch, prefetch};
 use std::ops::Range;
 
 /// A longer block is split.
@@ -29,10 +30,16 @@ pub(super) struct TombstoneBlock {
 #[derive(Clone, Copy)]
 pub(super) struct TombstoneRecord<'a> {
     pub(super) position: u32,
-    body: &'a [u8],
+    pub(super) body: &'a [u8],
 }
 
 impl<'a> TombstoneRecord<'a> {
+    /// The record with this body.
+    pub(super) fn of(body: &'a [u8]) -> TombstoneRecord<'a> {
+        let name = TombstoneRecord { position: 0, body }.name();
+        TombstoneRecord { position: scan_position(name), body }
+    }
+
     fn head(self) -> (u64, &'a [u8]) {
         let mut from = Reader::new(self.body);
         (from.varint().expect(WRITTEN_HERE), from.bytes().expect(WRITTEN_HERE))
@@ -61,6 +68,7 @@ impl<'a> TombstoneRecord<'a> {
 
 impl TombstoneBlock {
     /// The length in bytes.
+    #[inline]
     pub(super) fn len(&self) -> usize {
         self.bytes.len()
     }
@@ -102,6 +110,14 @@ impl TombstoneBlock {
         self.bytes.truncate(len);
         self.note(*gc_cycle);
         old.is_empty()
+    }
+
+    /// Adds a tombstone that comes after all others. `room` is the number of bytes to reserve.
+    pub(super) fn push(&mut self, record: TombstoneRecord<'_>, room: usize) {
+        self.bytes.reserve_exact(room.min(BYTES_MAX.saturating_sub(self.len())));
+        self.bytes.extend_from_slice(&record.position.to_le_bytes());
+        put_bytes(&mut self.bytes, record.body);
+        self.note(record.gc_cycle());
     }
 
     pub(super) fn remove<V: Value>(
@@ -159,6 +175,8 @@ impl TombstoneBlock {
         position: u32,
         name: &[u8],
     ) -> Result<(Range<usize>, TombstoneRecord<'_>), usize> {
+        // Each record tells where the next one begins, so their cache misses would not overlap.
+        prefetch(self.bytes.as_slice());
         for (range, record) in self.located() {
             if record.position > position {
                 return Err(range.start);

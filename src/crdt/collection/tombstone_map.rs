@@ -9,8 +9,10 @@ use super::layout::table::scan_position;
 use super::tombstone_block::{TombstoneBlock, TombstoneRecord};
 use super::{Tombstone, Value};
 use crate::Due;
+use crate::wire::{Decoder, Encoder};
 use either::Either::{self, Left, Right};
-use headcount_base::{Name, Stamp};
+use headcount_base::codec::Malformed;
+use headcount_base::{Name, Stamp, prefetch};
 use std::collections::BTreeMap;
 
 /// The memory that a block takes besides its records.
@@ -104,6 +106,38 @@ impl<V: Value> TombstoneMap<V> {
         let bytes = |it: &Blocks| size_of::<Blocks>() + it.bytes + it.others.len() * BLOCK_BYTES;
         self.blocks.as_deref().map_or(0, bytes)
             + self.table.as_ref().map_or(0, |it| it.heap_bytes())
+    }
+
+    /// Prefetches what leads to the blocks.
+    #[inline]
+    pub(super) fn load(&self) {
+        self.blocks.as_deref().into_iter().for_each(prefetch);
+    }
+
+    /// Whether all tombstones are in blocks, so that [`TombstoneMap::copy_to`] misses none.
+    pub(super) fn is_encoded(&self) -> bool {
+        self.table.is_none()
+    }
+
+    /// Writes the tombstones of the blocks as they are encoded there. Nothing may follow them.
+    pub(super) fn copy_to(&self, out: &mut Encoder) {
+        self.blocks.iter().for_each(|blocks| out.stamp(Stamp::at_ms(blocks.base_ms)));
+        self.encoded_from(0).for_each(|record| out.bytes(record.body));
+    }
+
+    /// Reads the `count` tombstones that [`TombstoneMap::copy_to`] has written in this process.
+    pub(super) fn copy_from(from: &mut Decoder<'_>, count: usize) -> Result<Self, Malformed> {
+        if count == 0 {
+            return Ok(TombstoneMap::default());
+        }
+        let mut blocks =
+            Box::new(Blocks { base_ms: from.stamp()?.ms(), count, ..Blocks::default() });
+        for left in (1..=count).rev() {
+            let room = from.reader().rest().len() + left * size_of::<u32>();
+            let record = TombstoneRecord::of(from.bytes()?);
+            blocks.edit(record.position, |block| block.push(record, room));
+        }
+        Ok(TombstoneMap { blocks: Some(blocks), table: None })
     }
 
     pub(super) fn get(&self, name: &[u8]) -> Option<Tombstone<V>> {

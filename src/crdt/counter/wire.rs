@@ -25,6 +25,8 @@ const OVERLAYS: u8 = 64;
 const ORIGIN: u8 = 128;
 /// The flags of a string that was written once.
 const WRITTEN: u8 = CREATED | BASE | BASE_AT_CREATION;
+/// The flags of such a string after its removal.
+const REMOVED: u8 = WRITTEN | NO_VALUE;
 
 // The number of flags that are encoded together with the replica of a counter cell.
 const CELL_BITS: u32 = 4;
@@ -156,6 +158,13 @@ impl Encoder {
         plain.counted.inspect(|cell| self.plain_cell(plain.replica, *cell, plain.created, 0));
     }
 
+    /// Writes [`Counter::with_reset_base`], for a tag that has a stamp.
+    pub(crate) fn reset_base(&mut self, tag: Tag) {
+        self.byte(REMOVED);
+        self.stamp(tag.stamp);
+        self.replica(tag.replica);
+    }
+
     /// Writes the counter of a [`Count`].
     pub(crate) fn count(&mut self, count: &Count) {
         self.byte(flag_if(count.created != Stamp::NEVER, CREATED) | CELLS);
@@ -189,6 +198,15 @@ impl Encoder {
 }
 
 impl<'a> Decoder<'a> {
+    /// Reads what [`Encoder::reset_base`] writes. Returns `None` for any other counter.
+    #[inline]
+    pub(crate) fn reset_base(&mut self) -> Result<Option<Tag>, Malformed> {
+        if self.byte()? != REMOVED {
+            return Ok(None);
+        }
+        Ok(Some(Tag::new(self.stamp()?, self.replica()?)).filter(|tag| tag.stamp != Stamp::NEVER))
+    }
+
     /// Reads the counter of a [`Count`] into one that has no cells. Returns false if the counter
     /// has another shape.
     #[inline]

@@ -216,6 +216,7 @@ impl Packable for Field {
         match (&self.0, self.plain()) {
             (_, Some(plain)) => out.plain_counter(&plain),
             (FieldForm::Whole(counter), None) => counter.encode(out),
+            (FieldForm::Reset { tag }, None) if tag.stamp != Stamp::NEVER => out.reset_base(*tag),
             _ => self.to_counter().encode(out),
         }
     }
@@ -278,6 +279,10 @@ impl Packable for Field {
                 }
                 _ => FieldForm::of(Box::new(plain.to_counter())),
             }));
+        }
+        from.roll_back(start.clone());
+        if let Ok(Some(tag)) = from.reset_base() {
+            return Ok(Field(FieldForm::Reset { tag }));
         }
         from.roll_back(start);
         let counter = Counter::decode(from)?;
