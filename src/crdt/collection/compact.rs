@@ -1,10 +1,10 @@
 //! A collection in the smaller of its two forms.
 
 use super::counts::BUSY_PACKED_MAX;
-use super::{Collection, MemberDeadline, Merged, Packed, Structured, Value};
+use super::{Collection, Index, MemberDeadline, Merged, Packed, Structured, Value};
 use crate::wire::Encoder;
 use crate::{Collections, FullMembers, Kind, Members, MembersDelta, Tombstones, Write};
-use headcount_base::{Replica, SlimBox, Stamp, Tag};
+use headcount_base::{Replica, SlimBox, Stamp, Tag, prefetch};
 
 /// Dispatches a method that both forms have.
 macro_rules! either {
@@ -96,6 +96,24 @@ impl<V: Value> Compact<V> {
         }
     }
 
+    /// Prepares for this many new members, if they are too many to be packed.
+    pub fn reserve(&mut self, more: usize) {
+        if V::IS_MAP && more > V::PACKED_MAX {
+            self.full_mut().members.reserve(more);
+        }
+    }
+
+    /// Prefetches all that a collection points to, so that the cache misses of a change overlap.
+    #[inline]
+    pub fn load_parts(&self) {
+        if let Compact::Full(full) = self {
+            full.tracking.as_deref().into_iter().for_each(prefetch);
+            full.members.load();
+            full.tombstones.load();
+            full.index.load();
+        }
+    }
+
     /// Gives a member that this replica has written a value, which is packed as kind 0, and a
     /// deadline. Returns `None` if that needs [`Compact::change`], which has the same result.
     #[inline]
@@ -144,11 +162,11 @@ impl<V: Value> Compact<V> {
         self.full_mut();
     }
 
-    /// The deadline of a member whose increments can be removed without a tombstone, because the
-    /// collection is packed; `None` for any other member.
-    pub fn removable_counts(&self, name: &[u8]) -> Option<Option<u64>> {
+    /// The value and the deadline of a member whose increments can be removed without a tombstone,
+    /// because the collection is packed; `None` for any other member.
+    pub fn removable_counts(&self, name: &[u8]) -> Option<(V, Option<u64>)> {
         let Compact::Packed(packed) = self else { return None };
-        packed.value(name)?.is_counted().then(|| packed.deadline_ms(name))?
+        packed.value(name)?.is_counted().then(|| packed.get(name).zip(packed.deadline_ms(name)))?
     }
 
     /// Runs `change` on the full form, and packs the collection again if possible.

@@ -2,10 +2,11 @@
 //! [`Collection`] of them.
 
 use super::encoded_members::EncodedMembers;
+use super::layout::packed::MEMBERS_MAX;
 use super::member::Member;
-use super::tracking::{DeltaTracking, DotRange};
+use super::tracking::{DeltaTracking, DotRange, digest_of};
 use super::wire::CollectionHead;
-use super::{Collection, Compact, Series, Value};
+use super::{Collection, Compact, Series, Structured, Value};
 use crate::{Members, ReplicaMap, Tombstones};
 use either::Either::Left;
 use headcount_base::codec::Malformed;
@@ -114,6 +115,23 @@ impl<V: Value> CollectionDelta<'_, V> {
     }
 }
 
+impl<V: Value> Collection<V> {
+    /// Whether a delta changes only the members that it names, and reading these twice is cheaper
+    /// than beginning a running digest.
+    fn reads_fewer_for(&mut self, delta: &CollectionDelta<'_, V>) -> bool {
+        V::IS_MAP
+            && (2 * delta.len()..=MEMBERS_MAX).contains(&self.len())
+            && self.reset_vector.covers(&delta.reset_vector)
+            && self.tracking.as_mut().is_some_and(|it| it.known_digest().is_none())
+    }
+
+    /// The sum of the digests of those of these members that are live.
+    fn digest_of_some<'n>(&self, names: impl Iterator<Item = &'n [u8]>) -> u64 {
+        let digests = names.filter_map(|name| Some(digest_of(name, &*self.live_member(name)?)));
+        digests.fold(0, u64::wrapping_add)
+    }
+}
+
 impl<V: Value> Compact<V> {
     /// Merges a delta, with the same result as [`Collection::merge`]. A packed collection stays
     /// packed if it can. `tombstones` must be kept. The digest of a full collection, which only
@@ -131,9 +149,15 @@ impl<V: Value> Compact<V> {
         {
             return Merged { is_contiguous: true, has_changed, needs_forwarding: false };
         }
+        self.load_parts();
         let full = self.full_mut();
         full.track(tombstones);
-        let live = |full: &Collection<V>| has_peers.then(|| (full.created, full.digest()));
+        let reads_few = full.reads_fewer_for(delta);
+        let digest = |full: &Collection<V>| match reads_few {
+            true => full.digest_of_some(delta.names()),
+            false => full.digest(),
+        };
+        let live = |full: &Collection<V>| has_peers.then(|| (full.created, digest(full)));
         let before = live(full);
         let members = || delta.members.iter().map(|(name, it)| (Left(*name), Cow::Borrowed(it)));
         let is_contiguous = match &delta.encoded {

@@ -78,7 +78,8 @@ impl<V: Value> Collection<V> {
     /// Prepares [`Collection::encode_delta`]. Returns false if changes are not tracked.
     pub(super) fn begin_delta(&mut self, me: Replica, has_peers: bool) -> bool {
         self.begin_dot_range(me);
-        if let Some(tracking) = self.tracking.as_ref().filter(|_| has_peers) {
+        let is_small_map = V::IS_MAP && self.len() <= MEMBERS_MAX;
+        if let Some(tracking) = self.tracking.as_ref().filter(|_| has_peers && !is_small_map) {
             // The running digest begins now, because computing it later could take long.
             tracking.running_digest(&self.members, || self.digest_from_scratch());
         }

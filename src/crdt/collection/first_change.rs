@@ -7,7 +7,7 @@
 
 use super::member::Member;
 use super::tracking::DeltaTracking;
-use super::{Collection, Value};
+use super::{Collection, Series, Value};
 use crate::ReplicaMap;
 use headcount_base::{Replica, Stamp};
 
@@ -47,7 +47,11 @@ impl<V: Value> Collection<V> {
 
     fn latest_dots(&self) -> ReplicaMap<Stamp> {
         let mut latest = ReplicaMap::default();
-        for (_, member) in self.known() {
+        for member in self.members.iter() {
+            member.for_each_tag(|tag| latest.raise(tag.replica, tag.stamp));
+        }
+        let in_series = self.series.iter().map(|(_, member)| member);
+        for member in in_series.chain(self.tombstones.values().map(|it| it.member)) {
             member.dots().iter().for_each(|dot| latest.raise(dot.replica, dot.stamp));
         }
         latest

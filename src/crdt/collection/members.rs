@@ -4,14 +4,13 @@ use super::layout::table::MemberRef;
 use super::tracking::DeltaTracking;
 use super::wire::encode_member;
 use super::{CausalContext, Collection, Index, MemberScan, Series, Structured, Tombstone, Value};
-use crate::canonical::hash_tag;
 use crate::wire::Encoder;
 use crate::{
     Collections, Due, Fold, FoldSearch, FoldStep, FullMembers, GcCycle, Kind, Members, Postponed,
     RetiredWriters, Tombstones, Write,
 };
-use headcount_base::{Name, Replica, Stamp};
-use xxhash_rust::xxh3::Xxh3Default;
+use headcount_base::{Name, Replica, Stamp, Tag};
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 impl<V: Value> Members for Collection<V> {
     fn kind(&self) -> Kind {
@@ -64,11 +63,13 @@ impl<V: Value> Members for Collection<V> {
         if self.reset_vector.is_empty() && !self.has_reset_parts() && !self.is_empty() {
             return 0;
         }
-        let mut hasher = Xxh3Default::new();
-        hasher.update(&[u8::from(self.is_empty())]);
-        hasher.update(&partly_reset.to_le_bytes());
-        self.reset_vector.tags().for_each(|tag| hash_tag(&mut hasher, tag));
-        hasher.digest().max(1)
+        // Every write calls this several times, and a streaming hasher takes long to set up.
+        let head = xxh3_64_with_seed(&partly_reset.to_le_bytes(), self.is_empty().into());
+        let with_tag = |hash, Tag { stamp, replica }| {
+            let words = [stamp.0, u64::from(replica.node) << 32 | u64::from(replica.epoch)];
+            xxh3_64_with_seed(words.map(u64::to_le_bytes).as_flattened(), hash)
+        };
+        self.reset_vector.tags().fold(head, with_tag).max(1)
     }
 
     /// The call takes O(n) at worst.

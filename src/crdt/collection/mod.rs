@@ -12,6 +12,7 @@ mod chunked_write;
 mod collect;
 mod compact;
 mod compat;
+mod copied_records;
 mod count_delta;
 mod counting;
 mod counts;

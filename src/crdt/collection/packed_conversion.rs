@@ -23,6 +23,11 @@ impl<V: Value> Packed<V> {
         if !full.tracking.as_deref().is_none_or(is_settled) || Packed::has_unpackable(full) {
             return None;
         }
+        if V::IS_MAP
+            && let Some(packed) = Packed::with_records_of(full)
+        {
+            return Some(packed);
+        }
         let mut packed = Packed::new(full.created, full.tracking.is_some());
         if let Some(tracking) = &full.tracking {
             if tracking.seen.iter().nth(1).is_some()
@@ -69,6 +74,10 @@ impl<V: Value> Packed<V> {
     pub fn to_collection(&self) -> Collection<V> {
         let mut full = Collection { created: self.created(), ..Collection::default() };
         full.tracking = self.tracking();
+        if V::IS_MAP {
+            self.copy_records_to(&mut full);
+            return full;
+        }
         let (header, drained) = (self.header(), self.drained());
         for record in self.records() {
             let member: Member<V> = record.member(&header);
@@ -86,6 +95,7 @@ impl<V: Value> Packed<V> {
     /// changed members.
     pub(super) fn tracking(&self) -> Option<Box<DeltaTracking>> {
         let mut tracking = self.is_tracked().then(Box::<DeltaTracking>::default)?;
+        tracking.seen.reserve(self.replicas().filter(|(_, seen)| *seen > Stamp::NEVER).count());
         for (replica, seen) in self.replicas() {
             tracking.raise_seen(replica, seen);
         }

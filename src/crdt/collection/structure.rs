@@ -20,8 +20,11 @@ pub enum Structure {
 
 /// What follows from [`Value::STRUCTURE`]. No type implements this itself.
 pub(crate) trait Structured: Value {
+    /// Whether the collection is a map. Its members have the same records in both forms.
+    const IS_MAP: bool = matches!(Self::STRUCTURE, Structure::Map);
+
     /// Whether clients can change the deadlines of members, so that dots say when they were set.
-    const STAMPS_DEADLINES: bool = matches!(Self::STRUCTURE, Structure::Map);
+    const STAMPS_DEADLINES: bool = Self::IS_MAP;
 
     /// Whether an expired member is kept as a tombstone until all peers have confirmed it. That is
     /// unnecessary if no earlier state of the member can have a later deadline.

@@ -30,12 +30,21 @@ impl<V: Value> Collection<V> {
         };
         // The deadline changes if the latest dot is removed.
         let before_ms = member.deadline_ms();
-        let stays_indexed = stays_live && !V::Index::depends_on_value(name);
-        match stays_indexed {
+        let score = V::Index::score_of(&member.value);
+        let mut stays_indexed = stays_live && !V::Index::depends_on_value(name);
+        match stays_indexed || score.is_some() {
             true => self.remove_from_sums(name, &member),
             false => self.remove_from_index(name, &member),
         }
         edit(self, &mut member, true);
+        if let Some(before) = score {
+            let is_same = |after: f64| after.to_bits() == before.to_bits();
+            stays_indexed =
+                V::Index::score_of(&member.value).is_some_and(is_same) && member.is_live();
+            if !stays_indexed {
+                self.index.remove_scored(name, before);
+            }
+        }
         if stays_indexed {
             self.put_indexed(location, name, member, before_ms);
         } else if stays_live || member.is_live() {

@@ -1,6 +1,6 @@
 //! The rules by which the collections of a type differ from others.
 
-use super::{Collection, Counting, MemberDeadline, PartFold, Series, Structure};
+use super::{Collection, Counting, MemberDeadline, Packed, PartFold, Series, Structure};
 use crate::{InCollections, Key, RetiredWriters, Write};
 use headcount_base::Replica;
 use std::fmt::Debug;
@@ -71,6 +71,31 @@ impl<V: Value> Collection<V> {
 /// An index of the live members of a collection by their values, such as the order of a sorted set.
 pub trait Index<V>: Clone + Debug + Default + Send + Sync {
     fn add_member(&mut self, name: &[u8], value: &V);
+
+    /// The index of a packed collection.
+    fn of_packed(packed: &Packed<V>) -> Self
+    where
+        V: Value,
+    {
+        let mut index = Self::default();
+        // The empty index has nothing to read.
+        if size_of::<Self>() > 0 {
+            packed.members().for_each(|(name, member)| index.add_member(&name, &member.value));
+        }
+        index
+    }
+
+    /// The score of a value, if the index has nothing else of it. A change that keeps the score
+    /// leaves the member in the index.
+    fn score_of(_value: &V) -> Option<f64> {
+        None
+    }
+
+    /// Removes a member whose value had this [`Index::score_of`].
+    fn remove_scored(&mut self, _name: &[u8], _score: f64) {}
+
+    /// Prefetches the part of the index that every change reads.
+    fn load(&self) {}
 
     /// Whether the indexed data of this member depends on its value. If not, the member stays in
     /// the index while its value changes.

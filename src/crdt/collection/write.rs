@@ -1,6 +1,7 @@
 //! Local writes to a collection.
 
 use super::dots::{Dot, DotState, Dots};
+use super::location::MemberLocation;
 use super::member::Member;
 use super::{Collection, Expiry, MemberDeadline, Series, Structured, Tombstone, Value};
 use crate::{ReplicaMap, Tombstones, Write};
@@ -48,12 +49,17 @@ impl<V: Value> Collection<V> {
     /// Removes a member with all additions that this node has seen (SREM, HDEL). Returns true if
     /// the member existed.
     pub fn remove(&mut self, name: &[u8], tombstones: Tombstones) -> bool {
-        if !self.contains(name) {
+        let location = self.locate(name);
+        let exists = match &location {
+            MemberLocation::InTable(location) => location.is_taken(),
+            MemberLocation::InSeries => self.series.contains(name),
+        };
+        if !exists {
             return false;
         }
         self.track(tombstones);
         // The member stays in the expiry queue, which skips it later.
-        if let Some(mut member) = self.take_member(&self.locate(name), name) {
+        if let Some(mut member) = self.take_member(&location, name) {
             member.delete();
             self.add_tombstone(name, member, tombstones);
         }

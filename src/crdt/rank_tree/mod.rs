@@ -9,7 +9,8 @@
 mod node;
 mod ranks;
 
-use node::{Child, TreeEdges, TreeNode};
+use headcount_base::prefetch;
+use node::{Child, MOST, TreeEdges, TreeNode};
 pub(crate) use ranks::RankIter;
 use std::cmp::Ordering;
 use std::ops::Range;
@@ -60,6 +61,14 @@ impl<K> RankTree<K> {
         RankIter::new(self, ranks.start.min(self.len)..ranks.end.min(self.len))
     }
 
+    /// Prefetches the root.
+    pub(crate) fn load(&self) {
+        match &self.root {
+            TreeNode::Leaf(keys) => prefetch(keys.as_slice()),
+            TreeNode::Inner(children) => prefetch(children.as_slice()),
+        }
+    }
+
     /// Heap bytes of the tree, without what its keys hold.
     pub(crate) fn heap_bytes(&self) -> usize {
         self.root.heap_bytes()
@@ -85,6 +94,18 @@ impl<K> RankTree<K> {
 }
 
 impl<K: Ord + Clone> RankTree<K> {
+    /// A tree of distinct keys that come in their order. It has room for one more.
+    pub(crate) fn of_sorted(mut keys: impl ExactSizeIterator<Item = K>) -> RankTree<K> {
+        if keys.len() == 0 {
+            return RankTree::default();
+        }
+        let mut first = Vec::with_capacity((keys.len() + 1).min(MOST));
+        first.extend(keys.by_ref().take(MOST));
+        let mut tree = RankTree { len: first.len(), root: TreeNode::Leaf(first) };
+        keys.for_each(|key| _ = tree.insert(key));
+        tree
+    }
+
     /// Inserts a key. Returns false if the tree had it already.
     pub(crate) fn insert(&mut self, key: K) -> bool {
         let (is_new, split) = self.root.insert(key, TreeEdges::WHOLE);

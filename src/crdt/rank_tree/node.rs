@@ -91,7 +91,7 @@ impl<K: Ord + Clone> TreeNode<K> {
     /// that belongs after it.
     pub(crate) fn insert(&mut self, key: K, edges: TreeEdges) -> (bool, Option<Child<K>>) {
         match self {
-            TreeNode::Leaf(keys) => match keys.binary_search(&key) {
+            TreeNode::Leaf(keys) => match search(keys, &key, edges) {
                 Ok(_) => (false, None),
                 Err(at) => {
                     let right = put(keys, at, key, edges);
@@ -144,12 +144,24 @@ impl<K: Ord + Clone> TreeNode<K> {
     }
 }
 
+/// Finds a key in a leaf. In the last leaf it tries the end first, since keys often come in order.
+#[inline]
+fn search<K: Ord>(keys: &[K], key: &K, edges: TreeEdges) -> Result<usize, usize> {
+    match edges.is_last && keys.last().is_some_and(|last| last < key) {
+        true => Err(keys.len()),
+        false => keys.binary_search(key),
+    }
+}
+
 fn insert_below<K: Ord + Clone>(
     children: &mut Vec<Child<K>>,
     key: K,
     edges: TreeEdges,
 ) -> (bool, Option<Child<K>>) {
-    let at = children.partition_point(|child| child.least <= key).saturating_sub(1);
+    let at = match edges.is_last && children.last().is_some_and(|last| last.least <= key) {
+        true => children.len() - 1,
+        false => children.partition_point(|child| child.least <= key).saturating_sub(1),
+    };
     let place_below = edges.below(at, children.len());
     let Some(child) = children.get_mut(at) else { return (false, None) };
     let (is_new, split) = child.node.insert(key, place_below);

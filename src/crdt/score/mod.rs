@@ -263,11 +263,18 @@ fn total<'s>(
     let bases = shares.clone().filter_map(|(replica, ScoreShare { base, .. })| {
         base.score.map(|score| (Tag::new(base.stamp, replica), base.rule, score))
     });
-    let mut bases: SmallVec<_, 3> = bases.collect();
-    bases.sort_unstable_by_key(|(tag, ..)| *tag);
-    let base = bases.into_iter().fold(None, |before: Option<f64>, (_, rule, score)| {
-        before.filter(|before| !rule.replaces(*before, score)).or(Some(score))
-    });
+    let base = match bases.clone().max_by_key(|(tag, ..)| *tag) {
+        None => None,
+        Some((_, ScoreRule::Replace, score)) => Some(score),
+        Some(_) => {
+            let mut sorted = SmallVec::<_, 3>::new();
+            bases.for_each(|base| sorted.push(base));
+            sorted.sort_unstable_by_key(|(tag, ..)| *tag);
+            sorted.into_iter().fold(None, |before: Option<f64>, (_, rule, score)| {
+                before.filter(|before| !rule.replaces(*before, score)).or(Some(score))
+            })
+        }
+    };
     let base = base.map(DoubleDouble::of);
     let mut cells = shares.filter(|(_, share)| !share.cell.is_reset()).peekable();
     if cells.peek().is_none() {

@@ -1,8 +1,8 @@
 //! The order of a sorted set's members by score.
 
 use super::Score;
-use crate::Index;
 use crate::rank_tree::{RankIter, RankTree};
+use crate::{Index, Packed};
 use headcount_base::Name;
 use std::cmp::Ordering;
 use std::ops::Range;
@@ -16,6 +16,7 @@ struct Ranked {
 }
 
 impl Ranked {
+    #[inline]
     fn compare(&self, score: f64, name: &[u8]) -> Ordering {
         // Scores are never NaN.
         let by_score = self.score.partial_cmp(&score).unwrap_or(Ordering::Equal);
@@ -24,6 +25,7 @@ impl Ranked {
 }
 
 impl Ord for Ranked {
+    #[inline]
     fn cmp(&self, other: &Ranked) -> Ordering {
         self.compare(other.score, &other.name)
     }
@@ -78,10 +80,26 @@ impl Index<Score> for ScoreOrder {
         }
     }
 
+    fn of_packed(packed: &Packed<Score>) -> ScoreOrder {
+        let members = packed.range(0..packed.len());
+        let ranked = members.map(|(name, score)| Ranked { score, name: Name::from_slice(name) });
+        ScoreOrder { tree: RankTree::of_sorted(ranked) }
+    }
+
+    fn score_of(score: &Score) -> Option<f64> {
+        score.get()
+    }
+
+    fn remove_scored(&mut self, name: &[u8], score: f64) {
+        self.tree.remove(|ranked| ranked.compare(score, name));
+    }
+
+    fn load(&self) {
+        self.tree.load();
+    }
+
     fn remove_member(&mut self, name: &[u8], score: &Score) {
-        if let Some(score) = score.get() {
-            self.tree.remove(|ranked| ranked.compare(score, name));
-        }
+        score.get().into_iter().for_each(|score| self.remove_scored(name, score));
     }
 
     /// The heap bytes of the order. The size of long names is estimated from a sample of the first

@@ -49,7 +49,7 @@ impl HashEdit<'_> {
     /// HSET: returns whether the field is new.
     pub fn set(&mut self, name: &[u8], value: &[u8], deadline: MemberDeadline) -> bool {
         self.changed = true;
-        let replaced = self.drop_counts(name, deadline);
+        let replaced = self.drop_counts(name, deadline).map(|(_, deadline)| deadline);
         let (write, deadline) = (&self.write, replaced.unwrap_or(deadline));
         let is_new = match &mut self.target {
             EditTarget::Members(hash) => {

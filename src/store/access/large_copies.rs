@@ -56,6 +56,7 @@ impl Copies<'_, '_> {
         let members = source.members::<()>(self.keys.now_ms).ok()??;
         let deadline = deadlines(&members);
         self.keys.fill::<()>(to, notice, |set| {
+            set.reserve(members.len());
             members
                 .iter()
                 .for_each(|name| _ = set.insert(name, MemberDeadline::Set(deadline(name))));
@@ -66,6 +67,7 @@ impl Copies<'_, '_> {
         let members = source.members::<Field>(self.keys.now_ms).ok()??;
         let deadline = deadlines(&members);
         self.keys.fill::<Field>(to, notice, |hash| {
+            hash.reserve(members.len());
             for (name, value) in members.fields() {
                 hash.set(name, &value, MemberDeadline::Set(deadline(name)));
             }
@@ -76,6 +78,7 @@ impl Copies<'_, '_> {
         let members = source.members::<Score>(self.keys.now_ms).ok()??;
         let deadline = deadlines(&members);
         self.keys.fill::<Score>(to, notice, |set| {
+            set.reserve(members.len());
             for (name, score) in members.range(0..members.len()) {
                 set.write_until(name, score, MemberDeadline::Set(deadline(name)));
             }

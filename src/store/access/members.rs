@@ -71,6 +71,9 @@ impl Keys<'_> {
             notice,
             V::of_mut,
             |target, write, removals| {
+                if let EditTarget::Members(members) = &target {
+                    members.load_parts();
+                }
                 MembersEdit { prover, ..MembersEdit::new(target, write, removals, hooks) }.run(edit)
             },
         )
@@ -220,18 +223,25 @@ impl<'e, V: Value> MembersEdit<'e, V> {
     }
 
     /// Removes a member that has increments, before a write replaces its value. The collection then
-    /// needs no tombstone for those increments, and stays small. Returns the deadline with which
-    /// to add the member again. Returns `None`, and changes nothing, if the member has no
-    /// increments or the log cannot record removals by name.
+    /// needs no tombstone for those increments, and stays small. Returns the old value, and the
+    /// deadline with which to add the member again. Returns `None`, and changes nothing, if the
+    /// member has no increments or the log cannot record removals by name.
     pub(crate) fn drop_counts(
         &mut self,
         name: &[u8],
         deadline: MemberDeadline,
-    ) -> Option<MemberDeadline> {
+    ) -> Option<(V, MemberDeadline)> {
         let EditTarget::Members(members) = &mut self.target else { return None };
-        let known = self.removals.is_allowed.then(|| members.removable_counts(name))??;
+        let (value, known) = self.removals.is_allowed.then(|| members.removable_counts(name))??;
         self.removals.remove(members, name, self.write.tombstones);
-        Some(deadline.given(Some(known)))
+        Some((value, deadline.given(Some(known))))
+    }
+
+    /// Prepares for this many new members.
+    pub(super) fn reserve(&mut self, more: usize) {
+        if let EditTarget::Members(members) = &mut self.target {
+            members.reserve(more);
+        }
     }
 
     /// Removes a member; returns whether it existed.

@@ -52,7 +52,8 @@ impl Keys<'_> {
     ) -> bool {
         let exists = self.exists(key).unwrap_or(false);
         self.refill::<()>(key, Notice::replacing(exists), |set| {
-            members.for_each(|(name, at_ms)| _ = set.insert(name, MemberDeadline::Set(at_ms)))
+            set.reserve(members.size_hint().0);
+            members.for_each(|(name, at_ms)| _ = set.insert(name, MemberDeadline::Set(at_ms)));
         });
         exists
     }

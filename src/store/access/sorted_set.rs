@@ -62,6 +62,7 @@ impl Keys<'_> {
     ) -> bool {
         let exists = self.exists(key).unwrap_or(false);
         self.refill::<Score>(key, Notice::replacing(exists), |set| {
+            set.reserve(members.size_hint().0);
             for (name, score, at_ms) in members {
                 set.write_until(name, score, MemberDeadline::Set(at_ms));
             }
@@ -139,32 +140,46 @@ impl SortedEdit<'_> {
     }
 
     fn put_score(&mut self, rule: ScoreRule, member: &[u8], score: f64, deadline: MemberDeadline) {
-        let known = self.score(member);
-        self.note_if(known.is_none(), member);
-        self.changed |= known != Some(score);
-        let deadline = self.drop_counts(member, deadline).unwrap_or(deadline);
+        let dropped = self.drop_counts(member, deadline);
+        let (mut known, deadline) = dropped.map_or((None, deadline), |(it, kept)| (it.get(), kept));
         let write = &self.write;
         let edit = |value: &mut Score| value.write_by(rule, write.tag, score);
         match &mut self.target {
-            EditTarget::Members(set) => set.change(write, member, deadline, edit),
-            EditTarget::Whole(key) => key.replace_member(write, member, deadline, edit),
+            EditTarget::Members(set) => set.change(write, member, deadline, |value| {
+                known = known.or_else(|| value.get());
+                edit(value);
+            }),
+            EditTarget::Whole(key) => {
+                known = key.score(write.now_ms, member);
+                key.replace_member(write, member, deadline, edit)
+            }
         };
+        self.note_score(member, known, score);
+    }
+
+    /// Reports a write to a member that had the score `known`.
+    fn note_score(&mut self, member: &[u8], known: Option<f64>, score: f64) {
+        self.note_if(known.is_none(), member);
+        self.changed |= known != Some(score);
     }
 
     /// ZINCRBY: moves the score to `to` by an increment, which merges with concurrent ones. An
     /// existing member keeps its deadline.
     pub fn count_to(&mut self, member: &[u8], to: f64) {
-        let known = self.score(member);
-        self.note_if(known.is_none(), member);
-        self.changed |= known != Some(to);
-        let write = &self.write;
+        let (write, mut known) = (&self.write, None);
         match &mut self.target {
             EditTarget::Members(set) => {
-                let count = |value: &mut Score| value.count_to(write.tag, to);
-                set.change(write, member, MemberDeadline::Keep, count);
+                set.change(write, member, MemberDeadline::Keep, |value| {
+                    known = value.get();
+                    value.count_to(write.tag, to);
+                });
             }
-            EditTarget::Whole(key) => key.count_score_to(write, member, to),
+            EditTarget::Whole(key) => {
+                known = key.score(write.now_ms, member);
+                key.count_score_to(write, member, to);
+            }
         }
+        self.note_score(member, known, to);
     }
 }
 

@@ -4,13 +4,13 @@
 
 use super::super::body::{self, PackedDot, PackedHeader};
 use super::super::counts::{NewCount, PackedCount, ROOM};
-use super::super::record::{self, PackedRecord, part_at};
+use super::super::record::{self, PackedRecord, PackedRecords, part_at};
 use super::super::{PackedValue, Unpacker};
 use crate::collection::Value;
 use crate::collection::member::Member;
 use either::Either::{self, Left, Right};
 use headcount_base::hash::hash_name;
-use headcount_base::{Name, Scratch, SlimBox, SlimBytes, Stamp, prefetch};
+use headcount_base::{Name, Scratch, SlimBox, SlimBytes, Stamp, Tag, prefetch};
 use std::borrow::Cow;
 use std::ops::Range;
 
@@ -61,7 +61,36 @@ impl<V> Clone for MemberRef<'_, V> {
 
 impl<V> Copy for MemberRef<'_, V> {}
 
+/// The members of a block that an iteration has not reached yet.
+#[derive(Clone)]
+pub(super) struct BlockMembers<'a, V> {
+    records: &'a [u8],
+    others: &'a [Unpacked<V>],
+    header: &'a PackedHeader,
+}
+
+impl<'a, V> BlockMembers<'a, V> {
+    pub(super) fn none(header: &'a PackedHeader) -> BlockMembers<'a, V> {
+        BlockMembers { records: &[], others: &[], header }
+    }
+}
+
+impl<'a, V> Iterator for BlockMembers<'a, V> {
+    type Item = MemberRef<'a, V>;
+
+    #[inline(always)]
+    fn next(&mut self) -> Option<MemberRef<'a, V>> {
+        if self.records.is_empty() {
+            return self.others.split_off_first().map(MemberRef::Unpacked);
+        }
+        let (record, end) = PackedRecord::at(self.records, 1);
+        self.records = &self.records[end..];
+        Some(MemberRef::Packed(record, self.header))
+    }
+}
+
 impl<'a, V: Value> MemberRef<'a, V> {
+    #[inline(always)]
     pub(crate) fn name(self) -> &'a [u8] {
         match self {
             MemberRef::Packed(record, _) => record.name(),
@@ -76,11 +105,23 @@ impl<'a, V: Value> MemberRef<'a, V> {
         }
     }
 
+    /// Visits the tags of all dots, without decoding the value.
+    pub(crate) fn for_each_tag(self, mut visit: impl FnMut(Tag)) {
+        match self {
+            MemberRef::Packed(record, header) => {
+                let dots = record.body().dots(header.base);
+                dots.for_each(|dot| visit(Tag::new(dot.stamp, header.replica(dot.by))));
+            }
+            MemberRef::Unpacked(other) => other.member.dots().iter().for_each(|it| visit(it.tag())),
+        }
+    }
+
     pub(super) fn copied(self) -> (Name, Member<V>) {
         (Name::from_slice(self.name()), self.member().into_owned())
     }
 
     /// The value, packed or not, as it is stored.
+    #[inline]
     pub(crate) fn value(self) -> Either<PackedValue<'a>, &'a V> {
         match self {
             MemberRef::Packed(record, _) => Left(record.body().value()),
@@ -182,17 +223,21 @@ impl<V: Value> MemberBlock<V> {
         }
     }
 
-    pub(crate) fn iter<'a>(
-        &'a self,
-        header: &'a PackedHeader,
-    ) -> impl Iterator<Item = MemberRef<'a, V>> + Clone {
-        let (records, mut at) = (&*self.records, 0);
-        let packed = std::iter::from_fn(move || {
-            let record;
-            (record, at) = (at < records.len()).then(|| PackedRecord::at(records, at + 1))?;
-            Some(MemberRef::Packed(record, header))
-        });
-        packed.chain(self.others().iter().map(MemberRef::Unpacked))
+    #[inline]
+    pub(crate) fn iter<'a>(&'a self, header: &'a PackedHeader) -> BlockMembers<'a, V> {
+        BlockMembers { records: &self.records, others: self.others(), header }
+    }
+
+    /// A block with copies of these records.
+    pub(super) fn of_records(records: PackedRecords<'_>) -> MemberBlock<V> {
+        let (mut bytes, counts, mut at) = (Scratch::new(), records.len() as u32, records.at);
+        for _ in 0..counts {
+            let (record, end) = PackedRecord::at(records.block, at);
+            bytes.push(hash_byte(hash_name(record.name())));
+            bytes.extend_from_slice(&records.block[at..end]);
+            at = end;
+        }
+        MemberBlock { records: SlimBytes::new(bytes.as_slice().into()), others: None, counts }
     }
 
     /// Adds a member, or replaces the one at `position`.

@@ -16,9 +16,10 @@ mod stripes;
 use super::super::Value;
 use super::super::member::Member;
 use super::body::{PackedDot, PackedHeader};
+use super::record::PackedRecords;
 use crate::collection::dots::Dot;
 pub(crate) use block::MemberRef;
-use block::{BlockPosition, MemberBlock};
+use block::{BlockMembers, BlockPosition, MemberBlock};
 use headcount_base::chunks::Chunks;
 use headcount_base::hash::hash_name;
 use headcount_base::{Name, prefetch};
@@ -88,6 +89,24 @@ impl PackedDot {
 }
 
 impl<V: Value> MemberTable<V> {
+    /// A table with copies of the records of a packed collection, which refer to `header`.
+    pub(in crate::collection) fn of_records(
+        records: PackedRecords<'_>,
+        header: PackedHeader,
+    ) -> MemberTable<V> {
+        let (len, mut blocks) = (records.len(), Chunks::default());
+        if len == 0 {
+            return MemberTable::default();
+        }
+        blocks.push(MemberBlock::of_records(records));
+        MemberTable { blocks, len, longest: len, header, bounds: None }
+    }
+
+    /// The stamp and the replicas to which the records refer.
+    pub(in crate::collection) fn header(&self) -> &PackedHeader {
+        &self.header
+    }
+
     pub(crate) fn len(&self) -> usize {
         self.len
     }
@@ -161,8 +180,20 @@ impl<V: Value> MemberTable<V> {
 
     /// All members, in no particular order.
     pub(crate) fn iter(&self) -> impl ExactSizeIterator<Item = MemberRef<'_, V>> + Clone {
-        let mut members = self.blocks.iter().flat_map(|block| block.iter(&self.header));
-        (0..self.len).map(move |_| members.next().expect("the blocks have `len` members"))
+        let (mut blocks, mut members) = (self.blocks.iter(), BlockMembers::none(&self.header));
+        (0..self.len).map(
+            #[inline(always)]
+            move |_| loop {
+                match members.next() {
+                    Some(member) => break member,
+                    None => {
+                        let block = blocks.next().expect("the blocks have `len` members");
+                        blocks.clone().next().into_iter().for_each(MemberBlock::load);
+                        members = block.iter(&self.header);
+                    }
+                }
+            },
+        )
     }
 
     /// Adds or replaces a member at the location that [`MemberTable::locate`] has returned.
@@ -278,7 +309,13 @@ impl<V: Value> MemberTable<V> {
 
     /// Gives up the insertion order, so that a search reads few members.
     pub(crate) fn spread(&mut self) {
-        self.split_into(self.len.div_ceil(MEMBERS_OF_BLOCK));
+        self.reserve(0);
+    }
+
+    /// Makes room for this many new members, so that adding them splits no block. The table gives
+    /// up the insertion order.
+    pub(crate) fn reserve(&mut self, more: usize) {
+        self.split_into((self.len + more).div_ceil(MEMBERS_OF_BLOCK));
     }
 
     /// Splits blocks until there are enough for the members.
