@@ -4,6 +4,7 @@ use super::reply_count;
 use crate::shared::stored_deadlines::{self, KeptBy};
 use crate::{Args, Call, CommandError};
 use foldhash::{HashSet, HashSetExt};
+use headcount_base::Name;
 use headcount_store::{AccessError, AnySet, EventClasses, KeyRef, Keys, SetView};
 
 /// The source sets in the order of the arguments; `None` is a missing key.
@@ -32,8 +33,8 @@ pub(super) fn store(
 ) -> Result<(), CommandError> {
     let destination = call.key(1);
     let sources = sources(call.keys, call.session.db, call.args.from(2))?;
-    let members: Vec<Vec<u8>> = operation(&sources).into_iter().map(<[u8]>::to_vec).collect();
-    let names = members.iter().map(Vec::as_slice);
+    let members: Vec<Name> = operation(&sources).into_iter().map(Name::from_slice).collect();
+    let names = members.iter().map(|name| &**name);
     let sources: Vec<_> = sources.into_iter().map(|set| set.map(AnySet::Set)).collect();
     let deadlines = stored_deadlines::of(names.clone(), &sources, kept_by);
     drop(sources);
@@ -65,8 +66,10 @@ pub(super) fn first_of_union<'v>(
     sources: &'v Sources<'_>,
     limit: usize,
 ) -> impl Iterator<Item = &'v [u8]> {
-    let largest = sources.iter().flatten().map(|set| set.len()).max();
-    let mut seen = HashSet::with_capacity(largest.unwrap_or(0).min(limit));
+    let lens = sources.iter().flatten().map(|set| set.len());
+    // The sets may be equal, so no more than twice the largest is reserved.
+    let expected = lens.clone().sum::<usize>().min(2 * lens.max().unwrap_or(0));
+    let mut seen = HashSet::with_capacity(expected.min(limit));
     let all = sources.iter().flatten().flat_map(|set| set.iter());
     all.filter(move |member| seen.insert(*member)).take(limit)
 }

@@ -66,23 +66,34 @@ fn add(call: &mut Call<'_, '_>, preset: ZaddOptions) -> Result<(), CommandError>
         options.rule = if options.greater { ScoreRule::Highest } else { ScoreRule::Lowest };
     }
     let scores = parse_scores(pairs)?;
-    add_members(call, options, pairs.iter().skip(1).step_by(2).zip(scores))
+    let member = |(at, score): (usize, &f64)| (pairs.get(2 * at + 1).unwrap_or_default(), *score);
+    add_members(call, options, scores.iter().enumerate().map(member))
 }
 
 /// Adds members to the first key, publishes the event, and replies.
 pub(super) fn add_members<'m>(
     call: &mut Call<'_, '_>,
     options: ZaddOptions,
-    members: impl Iterator<Item = (&'m [u8], f64)>,
+    members: impl Iterator<Item = (&'m [u8], f64)> + Clone,
 ) -> Result<(), CommandError> {
     let missing = if options.only_known { Missing::Skip } else { Missing::Create };
     let key = call.key(1);
-    let put = call.keys.edit_sorted(key, missing, |set| {
-        let put = |(member, score)| put(set, member, score, options);
-        members.map(put).collect::<Result<Vec<_>, _>>()
-    })?;
-    let put = put.transpose()?.unwrap_or_default();
-    let put = put.iter().flatten();
+    // An edit is logged and sent to peers even if the options let it write nothing.
+    let is_refused = options.may_refuse()
+        && call.keys.sorted(key)?.is_some_and(|set| {
+            members.clone().all(|(member, score)| options.refuses(set.score(member), score))
+        });
+    let mut done = SmallVec::<Put, 4>::new();
+    if !is_refused {
+        let put_all = |set: &mut SortedEdit<'_>| -> Result<(), CommandError> {
+            for (member, score) in members {
+                put(set, member, score, options)?.into_iter().for_each(|put| done.push(put));
+            }
+            Ok(())
+        };
+        call.keys.edit_sorted(key, missing, put_all)?.transpose()?;
+    }
+    let put = done.iter();
     if put.clone().any(|put| put.is_new || put.is_changed) {
         let event = if options.increment { "zincr" } else { "zadd" };
         call.keys.notify(EventClasses::SORTED_SET, event, key);
@@ -111,22 +122,16 @@ fn put(
     options: ZaddOptions,
 ) -> Result<Option<Put>, CommandError> {
     let before = set.score(member);
+    if options.refuses(before, score) {
+        return Ok(None);
+    }
     let Some(before) = before else {
-        if options.only_known {
-            return Ok(None);
-        }
         put_score(set, member, score, options);
         return Ok(Some(Put { given: score, score, is_new: true, is_changed: false }));
     };
-    if options.only_new {
-        return Ok(None);
-    }
-    let to = if options.increment { before + score } else { score };
+    let to = options.applied(before, score);
     if to.is_nan() {
         return Err(NOT_A_NUMBER);
-    }
-    if (options.less && to >= before) || (options.greater && to <= before) {
-        return Ok(None);
     }
     // An equal score is not replaced, so that 0 does not become -0.
     let is_changed = to != before;
@@ -146,6 +151,22 @@ fn put_score(set: &mut SortedEdit<'_>, member: &[u8], score: f64, options: ZaddO
 }
 
 impl ZaddOptions {
+    fn may_refuse(self) -> bool {
+        self.only_new || self.only_known || self.greater || self.less
+    }
+
+    /// Whether the options forbid the write to a member that has the score `before`.
+    fn refuses(self, before: Option<f64>, given: f64) -> bool {
+        let Some(before) = before else { return self.only_known };
+        let to = self.applied(before, given);
+        self.only_new || (self.less && to >= before) || (self.greater && to <= before)
+    }
+
+    /// The new score of a member that exists.
+    fn applied(self, before: f64, given: f64) -> f64 {
+        if self.increment { before + given } else { given }
+    }
+
     /// Parses the options, and returns the remaining scores and members.
     fn parse(args: Args<'_>, preset: ZaddOptions) -> Result<(ZaddOptions, Args<'_>), CommandError> {
         let mut options = preset;

@@ -1,17 +1,18 @@
 //! Replaces sorted sets and publishes the events.
 
 use crate::shared::stored_deadlines::{self, KeptBy, StoredDeadlines};
+use headcount_base::Name;
 use headcount_store::{AnySet, EventClasses, KeyRef, Keys};
 
 /// The result of a STORE command, copied from its sources.
 pub(super) struct StoredMembers {
-    scores: Vec<(Vec<u8>, f64)>,
+    scores: Vec<(Name, f64)>,
     deadlines: StoredDeadlines,
 }
 
 impl StoredMembers {
     pub(super) fn new(
-        scores: Vec<(Vec<u8>, f64)>,
+        scores: Vec<(Name, f64)>,
         sources: &[Option<AnySet<'_>>],
         kept_by: KeptBy,
     ) -> StoredMembers {

@@ -9,6 +9,7 @@ use super::reply::{reply_count, reply_members};
 use crate::shared::stored_deadlines::KeptBy;
 use crate::{Call, CommandError};
 use compute::{Source, intersection_len};
+use headcount_base::Name;
 use options::AlgebraOptions;
 
 pub(super) use compute::{difference, intersection, union};
@@ -44,7 +45,7 @@ pub(super) fn store(
     let accepted = options::Accepted { weights: name != "zdiffstore", scores: false };
     let options = AlgebraOptions::parse(call.args.from(3 + names.len()), names.len(), accepted)?;
     let members = in_order(operation(&sources, &options)).into_iter();
-    let scores = members.map(|(name, score)| (name.to_vec(), score)).collect();
+    let scores = members.map(|(name, score)| (Name::from_slice(name), score)).collect();
     let members = StoredMembers::new(scores, &sources, kept_by);
     drop(sources);
     let count = events::store(call.keys, name, destination, &members);

@@ -28,5 +28,5 @@ pub(super) fn geoadd(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let member = |at| Ok((places.get(at + 2).unwrap_or_default(), parse_point(places.from(at))?));
     let members = (0..places.len()).step_by(3).map(member);
     let members = members.collect::<Result<SmallVec<_, 4>, CommandError>>()?;
-    add_members(call, options, members.into_iter().map(|(name, place)| (name, place.score())))
+    add_members(call, options, members.iter().map(|(name, place)| (*name, place.score())))
 }

@@ -8,6 +8,7 @@ use crate::shared::stored_deadlines::KeptBy;
 use crate::sorted_set::events::{self, StoredMembers};
 use crate::sorted_set::reply::reply_count;
 use crate::{Call, CommandError};
+use headcount_base::Name;
 use headcount_store::{AnySet, SortedView};
 
 /// A member within the area.
@@ -32,7 +33,8 @@ pub(super) fn search(call: &mut Call<'_, '_>, form: Form) -> Result<(), CommandE
             true => found.distance_m / unit_m,
             false => found.score,
         };
-        let scores = found.iter().map(|found| (found.name.to_vec(), score(found))).collect();
+        let scores =
+            found.iter().map(|found| (Name::from_slice(found.name), score(found))).collect();
         let members = StoredMembers::new(scores, &[set.map(AnySet::Sorted)], KeptBy::First);
         let event = if form.source() == 2 { "geosearchstore" } else { "georadiusstore" };
         let count = events::store(call.keys, event, call.key(key), &members);

@@ -4,7 +4,9 @@ use super::bounds::{Bounds, By};
 use crate::call::MANY;
 use crate::sorted_set::reply::reply_count;
 use crate::{Call, CommandError, shared::member_deadline};
+use headcount_base::Name;
 use headcount_store::{EventClasses, Missing, SortedEdit};
+use std::ops::Range;
 
 pub(super) fn remove(
     call: &mut Call<'_, '_>,
@@ -13,18 +15,18 @@ pub(super) fn remove(
 ) -> Result<(), CommandError> {
     let bounds = Bounds::parse(by, &call.args[2], &call.args[3])?;
     let key = call.key(1);
-    let (within, len) = match call.keys.sorted(key)? {
-        Some(set) if set.len() > MANY => (bounds.of(&set, false).len(), set.len()),
-        _ => (0, 0),
-    };
-    call.check_load(within)?;
-    let removed = match within == len && len > 0 {
+    let set = call.keys.sorted(key)?;
+    let (ranks, len) = set.map_or((0..0, 0), |set| (bounds.of(&set, false), set.len()));
+    call.check_load(ranks.len())?;
+    let removed = if ranks.is_empty() {
+        // An edit is logged and sent to peers even if it removes nothing.
+        None
+    } else if ranks.len() == len && len > MANY {
         // If no member is left, the key is deleted as a whole.
-        true => {
-            call.keys.free_later();
-            call.keys.delete(key).then_some(len)
-        }
-        false => call.keys.edit_sorted(key, Missing::Skip, |set| remove_within(set, &bounds))?,
+        call.keys.free_later();
+        call.keys.delete(key).then_some(len)
+    } else {
+        call.keys.edit_sorted(key, Missing::Skip, |set| remove_ranks(set, ranks))?
     };
     if removed.is_some_and(|removed| removed > 0) {
         member_deadline::removed(call.keys, EventClasses::SORTED_SET, event, key)?;
@@ -33,12 +35,8 @@ pub(super) fn remove(
     Ok(())
 }
 
-/// Removes the members within `bounds`, and returns their number.
-fn remove_within(set: &mut SortedEdit<'_>, bounds: &Bounds<'_>) -> usize {
-    let members: Vec<Vec<u8>> = {
-        let view = set.view();
-        let members = view.range(bounds.of(&view, false));
-        members.map(|(member, _)| member.to_vec()).collect()
-    };
+/// Removes the members at these ranks, and returns their number.
+fn remove_ranks(set: &mut SortedEdit<'_>, ranks: Range<usize>) -> usize {
+    let members: Vec<Name> = set.view().range(ranks).map(|(it, _)| Name::from_slice(it)).collect();
     members.iter().filter(|member| set.remove(member)).count()
 }
