@@ -1,15 +1,18 @@
 //! A buffer for bytes that are needed only briefly, which takes no allocation.
 
-use std::cell::Cell;
+use smallvec::SmallVec;
+use std::cell::RefCell;
 use std::ops::{Deref, DerefMut};
 
 /// The capacity with which a buffer begins.
 const FIRST_BYTES: usize = 256;
 /// The highest capacity that a thread keeps.
 const KEPT_BYTES: usize = 4 << 10;
+/// The number of buffers that a thread keeps, because the user of one may call that of another.
+const KEPT_BUFFERS: usize = 4;
 
 thread_local! {
-    static KEPT: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
+    static KEPT: RefCell<SmallVec<Vec<u8>, KEPT_BUFFERS>> = const { RefCell::new(SmallVec::new()) };
 }
 
 /// An empty buffer, whose memory the next one of this thread uses again.
@@ -19,7 +22,8 @@ pub struct Scratch(Vec<u8>);
 impl Scratch {
     #[inline]
     pub fn new() -> Scratch {
-        let mut bytes = KEPT.try_with(Cell::take).unwrap_or_default();
+        let mut bytes =
+            KEPT.try_with(|kept| kept.borrow_mut().pop()).ok().flatten().unwrap_or_default();
         bytes.clear();
         bytes.reserve(FIRST_BYTES);
         Scratch(bytes)
@@ -37,7 +41,12 @@ impl Drop for Scratch {
     fn drop(&mut self) {
         if self.0.capacity() <= KEPT_BYTES {
             // A thread that is ending keeps nothing.
-            let _ = KEPT.try_with(|kept| kept.set(std::mem::take(&mut self.0)));
+            let _ = KEPT.try_with(|kept| {
+                let mut kept = kept.borrow_mut();
+                if kept.len() < KEPT_BUFFERS {
+                    kept.push(std::mem::take(&mut self.0));
+                }
+            });
         }
     }
 }
@@ -70,5 +79,12 @@ mod tests {
             assert!(next.is_empty() && nested.is_empty());
             assert_eq!(next.capacity() >= len, is_kept);
         }
+    }
+
+    #[test]
+    fn nested_buffers_are_used_again() {
+        let nest = || [(); KEPT_BUFFERS].map(|()| Scratch::new());
+        nest().iter_mut().for_each(|buffer| buffer.resize(1_000, 7));
+        assert!(nest().iter().all(|buffer| buffer.capacity() >= 1_000));
     }
 }

@@ -28,6 +28,7 @@ mod fold;
 mod fold_cell;
 mod generation;
 pub mod hll;
+mod inline_bytes;
 mod key;
 mod limit;
 mod list;
@@ -95,7 +96,7 @@ pub use set::Set;
 pub use stream::{
     ChunkSize, ConsumerActivity, ConsumerGroup, Delivered, EntryFields, EntryId, GroupProgress,
     Ledger, NodeLedger, PartKind, PartName, PendingEntry, PlainPart, Stream, StreamEntry,
-    StreamPart, TokenSettings, fields, put_fields, validate_part,
+    StreamPart, TokenSettings, encode_fields, fields, put_fields, validate_part,
 };
 pub use string_patch::StringPatch;
 pub use string_value::StringValue;

@@ -5,6 +5,7 @@ use super::collection::{Packer, Structure, Unpacker, Value};
 use super::position::{self, ElementId};
 use super::wire::{Decoder, Encoder};
 use super::{Chunked, ChunkedSeries, Collection, Key, MemberDeadline, Ordered, Tombstones, Write};
+use crate::inline_bytes::InlineBytes;
 use crate::{Counting, Mergeable, Packable};
 use headcount_base::codec::Malformed;
 use headcount_base::{Name, Stamp};
@@ -35,7 +36,7 @@ pub enum Side {
 /// The value of a list element. It never changes, so all replicas that have the element agree on
 /// it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ListElement(Box<[u8]>);
+pub struct ListElement(InlineBytes<120>);
 
 impl ListElement {
     pub fn bytes(&self) -> &[u8] {
@@ -184,7 +185,7 @@ impl Mergeable for ListElement {
 
     /// Drops the element's bytes, because a removed element never comes back.
     fn reset(&mut self) {
-        self.0 = Box::default();
+        self.0 = InlineBytes::default();
     }
 
     fn digest(&self, seed: u64) -> u64 {

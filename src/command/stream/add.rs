@@ -10,7 +10,7 @@ use super::reply::reply_id;
 use super::tokens::Token;
 use super::trim::{Trim, TrimOptions};
 use crate::{Args, Call, CommandError};
-use headcount_crdt::put_fields;
+use headcount_crdt::encode_fields;
 use headcount_store::{EntryId, EntryIds, Missing, StreamEdit};
 
 const ZERO: CommandError =
@@ -105,7 +105,7 @@ impl<'a> XaddOptions<'a> {
         ids: EntryIds,
         now_ms: u64,
     ) -> Result<Added, CommandError> {
-        let body = put_fields(self.fields.iter());
+        let body = encode_fields(self.fields.iter());
         if let Some(token) = self.token.as_ref().filter(|_| self.id == NewId::Auto)
             && let Some(id) = token.find(stream, &body)
         {

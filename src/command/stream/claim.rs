@@ -96,7 +96,7 @@ impl<'a> Claim<'a> {
             delivered_ms: self.delivered_ms,
             count,
         };
-        stream.put(part, &pending.to_body());
+        stream.put(part, &pending.encoded());
         true
     }
 

@@ -4,11 +4,14 @@ use super::reply::{reply_delivered_entry, reply_entry, reply_id};
 use crate::CommandError;
 use headcount_base::Replica;
 use headcount_crdt::{
-    ConsumerActivity, ConsumerGroup, GcCycle, GroupProgress, PartName, PendingEntry, Stream,
-    StreamEntry,
+    ConsumerGroup, GcCycle, GroupProgress, PartName, PendingEntry, Stream, StreamEntry,
 };
 use headcount_resp::ReplyWriter;
 use headcount_store::{BlockedConsumer, Claimant, EntryId, KeyRef, Keys, Missing, StreamEdit};
+use smallvec::SmallVec;
+
+/// The number of entries that are delivered without an allocation.
+const FEW: usize = 4;
 
 /// Returns the error for a consumer group that does not exist. `context` follows its name.
 pub(super) fn no_group(key: &[u8], group: &[u8], context: &str) -> CommandError {
@@ -91,7 +94,7 @@ pub(super) fn touch(
         activity.active_ms = Some(now_ms);
     }
     if known != Some(activity) {
-        stream.put(PartName::Consumer { group, consumer }, &ConsumerActivity::to_body(&activity));
+        stream.put(PartName::Consumer { group, consumer }, &activity.encoded());
     }
     Some(known.is_none())
 }
@@ -110,7 +113,7 @@ fn deliver(
         let mut group = view.all().group(&reader.group)?;
         let claimed = find_idle(view.all(), &group, reader, count, now_ms);
         let deliverable = group.deliverable(gap_cycle);
-        let entries: Vec<_> = deliverable.take(count - claimed.len()).collect();
+        let entries: SmallVec<_, FEW> = deliverable.take(count - claimed.len()).collect();
         if entries.is_empty() && claimed.is_empty() {
             return Some(0);
         }
@@ -127,14 +130,14 @@ fn deliver(
         }
         let claimed: Vec<(EntryId, PendingEntry)> =
             claimed.into_iter().map(|(entry, of)| (entry.id(), of)).collect();
-        let ids: Vec<(EntryId, Replica)> =
+        let ids: SmallVec<(EntryId, Replica), FEW> =
             entries.iter().map(|entry| (entry.id(), entry.tag().replica)).collect();
         claimant.claim_deliveries(&group, &entries);
         group.deliver(ids.iter().copied());
         (claimed, ids, group.progress)
     };
     for (id, of) in &claimed {
-        let body = of.redelivered(&reader.consumer, now_ms).to_body();
+        let body = of.redelivered(&reader.consumer, now_ms).encoded();
         stream.put(PartName::Pending { group: &reader.group, id: *id }, &body);
     }
     if !claimed.is_empty() {
@@ -147,7 +150,7 @@ fn deliver(
     if !reader.acknowledges {
         let pending =
             PendingEntry { consumer: reader.consumer.clone(), delivered_ms: now_ms, count: 1 };
-        let body = pending.to_body();
+        let body = pending.encoded();
         for (id, _) in &ids {
             stream.put(PartName::Pending { group: &reader.group, id: *id }, &body);
         }
@@ -174,7 +177,7 @@ fn find_idle<'s>(
 /// Stores a consumer group's read position in this node's part of the stream.
 pub(super) fn put_progress(stream: &mut StreamEdit<'_>, group: &[u8], progress: &GroupProgress) {
     let node = stream.write.replica().node;
-    stream.put(PartName::Progress { group, node }, &progress.to_body());
+    stream.put(PartName::Progress { group, node }, &progress.encoded());
 }
 
 fn redeliver(
@@ -211,7 +214,7 @@ fn redeliver(
         again
     };
     for (id, of) in &again {
-        let body = of.redelivered(&reader.consumer, now_ms).to_body();
+        let body = of.redelivered(&reader.consumer, now_ms).encoded();
         stream.put(PartName::Pending { group: &reader.group, id: *id }, &body);
     }
     Some(found)

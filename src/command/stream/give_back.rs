@@ -108,7 +108,7 @@ impl XnackOptions {
             Mode::Fatal => PendingEntry::COUNT_MAX,
         });
         let returned = PendingEntry { count, ..PendingEntry::default() };
-        stream.put(PartName::Pending { group, id }, &returned.to_body());
+        stream.put(PartName::Pending { group, id }, &returned.encoded());
         true
     }
 }

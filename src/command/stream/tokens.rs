@@ -103,7 +103,7 @@ fn edit_settings(
 ) -> TokenSettings {
     let mut settings = stream.view().all().token_settings().unwrap_or_default();
     edit(&mut settings);
-    stream.put(PartName::Settings, &settings.to_body());
+    stream.put(PartName::Settings, &settings.encoded());
     settings
 }
 

@@ -8,6 +8,7 @@ use headcount_base::number::parse_i64;
 use headcount_crdt::Stream;
 use headcount_node::Node;
 use headcount_store::{EntryId, Missing, StreamEdit, StreamView};
+use smallvec::SmallVec;
 
 const TWO_THRESHOLDS: CommandError = CommandError::fixed(
     "ERR syntax error, MAXLEN and MINID options at the same time are not compatible",
@@ -161,7 +162,7 @@ impl Trim {
 
     /// Returns the ids of the entries to be removed: the oldest ones, except for those that groups
     /// need if `references` protects them.
-    fn removed(&self, stream: &StreamView<'_>, references: References) -> Vec<EntryId> {
+    fn removed(&self, stream: &StreamView<'_>, references: References) -> SmallVec<EntryId, 4> {
         let is_protected = references == References::Acknowledged;
         let last = if is_protected { stream.all().last_read_by_all() } else { EntryId::MAX };
         let ids = stream.entries_in(EntryId::MIN..=last).map(|entry| entry.id);

@@ -6,8 +6,8 @@ use super::notify;
 use super::reply::reply_entries;
 use crate::blocking::wait;
 use crate::{Args, Call, CommandError};
-use headcount_base::Name;
 use headcount_base::number::parse_i64;
+use headcount_base::{Name, Scratch};
 use headcount_config::KeyLevel;
 use headcount_crdt::EntryFields;
 use headcount_node::Node;
@@ -32,8 +32,6 @@ const NEGATIVE_IDLE_TIME: CommandError =
     CommandError::fixed("ERR min-idle-time must be a positive integer");
 /// Minimum interval at which a blocked client searches for entries to claim while there are none.
 const LOOKS_EVERY_MS: u64 = 100;
-/// The room that is reserved for the entries of one stream, which is enough for a few.
-const FOUND_BYTES: usize = 1 << 10;
 const NEGATIVE_TIMEOUT: CommandError = CommandError::fixed("ERR timeout is negative");
 
 /// Where a client begins to read a stream.
@@ -61,11 +59,10 @@ struct XreadOptions<'a> {
 pub(super) fn xread(call: &mut Call<'_, '_>, by_group: bool) -> Result<(), CommandError> {
     let options = XreadOptions::parse(call.args, by_group)?;
     let (db, mut starts) = (call.session.db, options.starts(call)?);
-    let (mut found, mut streams) = (Vec::new(), 0);
+    let (mut found, mut streams) = (Scratch::new(), 0);
     let wanted = options.keys.iter().zip(&mut starts);
     for (name, start) in wanted.filter(|(_, start)| **start != Start::Drained) {
         let (key, from) = (KeyRef::new(db, name), found.len());
-        found.reserve(FOUND_BYTES);
         let mut reply = ReplyWriter::new(&mut found, call.reply.protocol());
         begin_stream(&mut reply, name);
         let entries = match (*start, &options.reader) {

@@ -4,16 +4,23 @@
 use super::EntryId;
 use crate::ReplicaMap;
 use headcount_base::codec::{Malformed, Reader, put_bytes, put_varint};
-use headcount_base::{Name, Replica};
+use headcount_base::{Name, Replica, Scratch};
 
-/// The initial capacity for the body of a part, which is enough for most.
-const BODY_BYTES: usize = 128;
+/// Returns the body that `put` writes, in a buffer that takes no allocation.
+pub(super) fn encode(put: impl FnOnce(&mut Vec<u8>)) -> Scratch {
+    let mut body = Scratch::new();
+    put(&mut body);
+    body
+}
 
 /// Writes the fields and values of an entry.
 pub fn put_fields<'f>(fields: impl Iterator<Item = &'f [u8]>) -> Vec<u8> {
-    let mut body = Vec::with_capacity(BODY_BYTES);
-    fields.for_each(|string| put_bytes(&mut body, string));
-    body
+    encode_fields(fields).to_vec()
+}
+
+/// As [`put_fields`], for a caller that does not keep the body.
+pub fn encode_fields<'f>(fields: impl Iterator<Item = &'f [u8]>) -> Scratch {
+    encode(|body| fields.for_each(|string| put_bytes(body, string)))
 }
 
 /// The fields and values in the body of an entry, alternating.
@@ -114,12 +121,17 @@ pub struct GroupProgress {
 
 impl GroupProgress {
     pub fn to_body(&self) -> Vec<u8> {
-        let mut body = Vec::with_capacity(BODY_BYTES);
-        put_varint(&mut body, self.since);
-        self.delivered.put(&mut body);
-        put_known(&mut body, self.read);
-        body.extend(self.is_concurrent.then_some(1));
-        body
+        self.encoded().to_vec()
+    }
+
+    /// The body, for a caller that does not keep it.
+    pub fn encoded(&self) -> Scratch {
+        encode(|body| {
+            put_varint(body, self.since);
+            self.delivered.put(body);
+            put_known(body, self.read);
+            body.extend(self.is_concurrent.then_some(1));
+        })
     }
 
     /// Decodes the body of a group or progress part.
@@ -143,10 +155,15 @@ pub struct ConsumerActivity {
 
 impl ConsumerActivity {
     pub fn to_body(&self) -> Vec<u8> {
-        let mut body = Vec::with_capacity(BODY_BYTES);
-        put_varint(&mut body, self.seen_ms);
-        put_known(&mut body, self.active_ms);
-        body
+        self.encoded().to_vec()
+    }
+
+    /// The body, for a caller that does not keep it.
+    pub fn encoded(&self) -> Scratch {
+        encode(|body| {
+            put_varint(body, self.seen_ms);
+            put_known(body, self.active_ms);
+        })
     }
 
     /// Decodes the body of a consumer part.
@@ -184,11 +201,16 @@ impl PendingEntry {
     }
 
     pub fn to_body(&self) -> Vec<u8> {
-        let mut body = Vec::with_capacity(BODY_BYTES);
-        put_bytes(&mut body, &self.consumer);
-        put_varint(&mut body, self.delivered_ms);
-        put_varint(&mut body, self.count);
-        body
+        self.encoded().to_vec()
+    }
+
+    /// The body, for a caller that does not keep it.
+    pub fn encoded(&self) -> Scratch {
+        encode(|body| {
+            put_bytes(body, &self.consumer);
+            put_varint(body, self.delivered_ms);
+            put_varint(body, self.count);
+        })
     }
 
     /// Reads the consumer from the body of a pending part. Returns `None` if the entry was
@@ -227,11 +249,16 @@ impl Default for TokenSettings {
 
 impl TokenSettings {
     pub fn to_body(&self) -> Vec<u8> {
-        let mut body = Vec::with_capacity(BODY_BYTES);
-        for number in [self.duration_s, self.max, self.added, self.duplicates] {
-            put_varint(&mut body, number);
-        }
-        body
+        self.encoded().to_vec()
+    }
+
+    /// The body, for a caller that does not keep it.
+    pub fn encoded(&self) -> Scratch {
+        encode(|body| {
+            for number in [self.duration_s, self.max, self.added, self.duplicates] {
+                put_varint(body, number);
+            }
+        })
     }
 
     /// Decodes the body of the settings part.

@@ -4,11 +4,12 @@
 //! same entry, so there each replica counts the entries that it adds: it is a *counting replica*. A
 //! stream can have entries of both kinds of writers.
 
-use super::bodies::{put_id, read_id};
+use super::bodies::{encode, put_id, read_id};
 use super::{EntryId, Stream, StreamPart};
-use crate::{GcCycle, ReplicaMap};
+use crate::GcCycle;
 use headcount_base::codec::{Malformed, Reader, put_varint};
-use headcount_base::{Name, Replica};
+use headcount_base::{Name, Replica, Scratch};
+use smallvec::SmallVec;
 use std::sync::OnceLock;
 
 /// What a stream remembers of its deleted entries.
@@ -48,7 +49,8 @@ pub struct NodeLedger {
 struct Ledgers {
     /// The joined ledger. Its number of deleted entries leaves out those of counting replicas.
     joined: Ledger,
-    added: ReplicaMap<u64>,
+    /// The counting replicas, each with the number of entries that it has added.
+    added: SmallVec<(Replica, u64), 3>,
     /// The highest [`NodeLedger::total`] of any counting replica.
     total: u64,
     is_concurrent: bool,
@@ -85,29 +87,22 @@ impl Ledger {
 }
 
 impl NodeLedger {
-    /// The ledger with which the replica `me` continues: the latest one in its node's part, with
-    /// the replica's own count of additions.
-    pub fn continued_by(part: &StreamPart, me: Replica) -> NodeLedger {
-        let latest = NodeLedger::of_body(part.body()).unwrap_or_default();
-        if part.tag().replica == me {
-            return latest;
-        }
-        let own = part.writes().find(|(tag, _)| tag.replica == me);
-        let own = own.and_then(|(_, body)| NodeLedger::of_body(body).ok()).unwrap_or_default();
-        NodeLedger { added: own.added, ..latest }
+    pub fn to_body(&self) -> Vec<u8> {
+        self.encoded().to_vec()
     }
 
-    pub fn to_body(&self) -> Vec<u8> {
-        let mut body = Vec::with_capacity(BODY_BYTES);
-        put_id(&mut body, self.ledger.last);
-        put_id(&mut body, self.ledger.max_deleted);
-        put_varint(&mut body, self.ledger.deleted);
-        let counts = [self.deleted_counted, self.added, self.total, self.is_concurrent.into()];
-        if counts != [0; 4] || self.is_folded {
-            counts.into_iter().for_each(|count| put_varint(&mut body, count));
-            body.extend(self.is_folded.then_some(1));
-        }
-        body
+    /// The body, for a caller that does not keep it.
+    pub fn encoded(&self) -> Scratch {
+        encode(|body| {
+            put_id(body, self.ledger.last);
+            put_id(body, self.ledger.max_deleted);
+            put_varint(body, self.ledger.deleted);
+            let counts = [self.deleted_counted, self.added, self.total, self.is_concurrent.into()];
+            if counts != [0; 4] || self.is_folded {
+                counts.into_iter().for_each(|count| put_varint(body, count));
+                body.extend(self.is_folded.then_some(1));
+            }
+        })
     }
 
     /// Decodes the body of a ledger part.
@@ -131,9 +126,6 @@ impl NodeLedger {
     }
 }
 
-/// The initial capacity for the body of a ledger, which is enough for most.
-const BODY_BYTES: usize = 48;
-
 impl LedgerIndex {
     pub(super) fn add(&mut self, name: &[u8], part: &StreamPart) {
         let at = self.writes.partition_point(|known| *known.part < *name);
@@ -149,6 +141,15 @@ impl LedgerIndex {
     pub(super) fn remove(&mut self, name: &[u8]) {
         self.writes.retain(|known| *known.part != *name);
         self.joined.take();
+    }
+
+    /// The ledger with which the replica `me` continues: the latest one in the part with this name,
+    /// with the replica's own count of additions.
+    pub(super) fn continued_by(&self, name: &[u8], me: Replica) -> NodeLedger {
+        let mut writes = self.writes.iter().filter(|it| *it.part == *name);
+        let latest = writes.clone().find(|it| it.is_latest).map(|it| it.of_node);
+        let added = writes.find(|it| it.writer == me).map_or(0, |it| it.of_node.added);
+        NodeLedger { added, ..latest.unwrap_or_default() }
     }
 
     /// Each write, after the name of its part and its writer.
@@ -168,10 +169,11 @@ impl LedgerIndex {
 
     fn join(&self) -> Ledgers {
         let mut all = Ledgers::default();
-        all.added.reserve(self.writes.iter().filter(|it| it.of_node.added > 0).count());
         for LedgerWrite { writer, is_latest, of_node, .. } in &self.writes {
             if of_node.added > 0 {
-                all.added.get_or_insert_with(*writer, || of_node.added);
+                if let Err(at) = all.added.binary_search_by_key(writer, |(known, _)| *known) {
+                    all.added.insert(at, (*writer, of_node.added));
+                }
                 all.total = all.total.max(of_node.total);
             }
             all.is_concurrent |= of_node.is_concurrent;
@@ -200,7 +202,7 @@ impl Stream {
     pub fn ledger(&self) -> Ledger {
         let Ledgers { joined, added, .. } = self.ledgers();
         let deleted =
-            added.iter().map(|(writer, added)| added.wrapping_sub(self.length_of(writer)));
+            added.iter().map(|(writer, added)| added.wrapping_sub(self.length_of(*writer)));
         Ledger { deleted: deleted.fold(joined.deleted, u64::wrapping_add), ..*joined }
     }
 
@@ -231,11 +233,11 @@ impl Stream {
 
     /// The replicas whose ledgers count the entries which they add.
     pub fn counting_writers(&self) -> impl Iterator<Item = Replica> {
-        self.ledgers().added.iter().map(|(writer, _)| writer)
+        self.ledgers().added.iter().map(|(writer, _)| *writer)
     }
 
     pub(super) fn is_counting(&self, writer: Replica) -> bool {
-        self.ledgers().added.get(writer).is_some()
+        self.ledgers().added.binary_search_by_key(&writer, |(known, _)| *known).is_ok()
     }
 
     /// The counting writers, and those with a causal gap and without a ledger. Pages of entries

@@ -37,7 +37,8 @@ mod validate;
 mod view;
 
 pub use bodies::{
-    ConsumerActivity, Delivered, GroupProgress, PendingEntry, TokenSettings, fields, put_fields,
+    ConsumerActivity, Delivered, GroupProgress, PendingEntry, TokenSettings, encode_fields, fields,
+    put_fields,
 };
 pub(crate) use entries::StreamEntries;
 pub use entries::{ChunkSize, EntryFields, StreamEntry};

@@ -1,6 +1,7 @@
 //! The value of a stream's part: a register.
 
 use super::{PartKind, Stream, StreamEntries, StreamOrder};
+use crate::inline_bytes::InlineBytes;
 use crate::wire::{Decoder, Encoder};
 use crate::{Counting, Mergeable, Packable, PackedValue};
 use crate::{Packer, PartFold, RetiredWriters, Structure, Tombstones, Unpacker, Value, Write};
@@ -22,12 +23,12 @@ pub struct StreamPart {
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct PartWrite {
     tag: Tag,
-    body: Box<[u8]>,
+    body: InlineBytes<56>,
 }
 
 impl StreamPart {
-    pub(crate) fn new(tag: Tag, body: Box<[u8]>) -> StreamPart {
-        StreamPart { writes: SmallVec::from([PartWrite { tag, body }]) }
+    pub(crate) fn new(tag: Tag, body: &[u8]) -> StreamPart {
+        StreamPart { writes: SmallVec::from([PartWrite { tag, body: body.into() }]) }
     }
 
     /// The tag of the visible write.
@@ -192,6 +193,6 @@ impl Packable for StreamPart {
             WITH_TAG => from.tag(&mut reader),
             _ => from.latest,
         };
-        StreamPart::new(tag, reader.rest().into())
+        StreamPart::new(tag, reader.rest())
     }
 }

@@ -108,7 +108,7 @@ impl Stream {
         }
         let tag = Tag::new(Stamp(carrier.stamp.0.checked_add(1)?), carrier.replica);
         let body = NodeLedger { is_folded: true, ..sum }.to_body();
-        let sum = Some((name, StreamPart::new(tag, body.into())));
+        let sum = Some((name, StreamPart::new(tag, &body)));
         (!removed.is_empty()).then_some(PartFold { removed, sum })
     }
 

@@ -1,5 +1,6 @@
 //! Reads the entries, the ends and the length of a stream, whatever its layout.
 
+use super::ledger::LedgerIndex;
 use super::{EntryFields, EntryId, Ledger, NodeLedger, PartKind, PartName, StreamPart};
 use crate::MembersView;
 use either::{Left, Right};
@@ -45,6 +46,19 @@ impl MembersView<'_, StreamPart> {
                     _ => None,
                 });
                 ids.max().unwrap_or_default()
+            }
+        }
+    }
+
+    /// The ledger with which the replica `me` continues its node's part.
+    pub fn ledger_of(&self, me: Replica) -> NodeLedger {
+        let name = PartName::Ledger { node: me.node }.encoded();
+        match self.either() {
+            Right(full) => full.index().ledgers().continued_by(&name, me),
+            Left(packed) => {
+                let mut index = LedgerIndex::default();
+                packed.get(&name).inspect(|part| index.add(&name, part));
+                index.continued_by(&name, me)
             }
         }
     }

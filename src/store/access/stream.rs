@@ -131,11 +131,9 @@ impl StreamEdit<'_> {
     /// Changes this node's ledger, the record of what it has added to the stream and deleted.
     pub fn edit_ledger(&mut self, edit: impl FnOnce(&mut NodeLedger)) {
         let me = self.write.replica();
-        let name = PartName::Ledger { node: me.node }.encoded();
-        let known = self.view().value(&name);
-        let mut own = known.map(|part| NodeLedger::continued_by(&part, me)).unwrap_or_default();
+        let mut own = self.view().ledger_of(me);
         edit(&mut own);
-        self.put_named(&name, &own.to_body(), None);
+        self.put(PartName::Ledger { node: me.node }, &own.encoded());
     }
 
     /// Deletes entries; returns how many existed. `by_id` is true for XDEL, and false for trimming.

@@ -3,6 +3,7 @@
 //! A body is a sequence of length-prefixed strings: the first field, its value, the next field and
 //! so on. Names and values keep their prefixes, so joining them restores the body byte by byte.
 
+use headcount_base::Scratch;
 use headcount_base::codec::Reader;
 use smallvec::SmallVec;
 
@@ -52,8 +53,9 @@ pub(crate) fn strings<'b>(
 }
 
 /// Builds the body with these fields and values.
-pub(crate) fn join(mut names: &[u8], mut values: &[u8]) -> Vec<u8> {
-    let mut body = Vec::with_capacity(names.len() + values.len());
+pub(crate) fn join(mut names: &[u8], mut values: &[u8]) -> Scratch {
+    let mut body = Scratch::new();
+    body.reserve(names.len() + values.len());
     while let (Some((name, next_names)), Some((value, next_values))) = (split(names), split(values))
     {
         body.extend_from_slice(name);

@@ -3,7 +3,7 @@
 use super::body;
 use super::record::{EntryAnchor, EntryContents, EntryRecord, EntryRecords};
 use crate::EntryId;
-use headcount_base::{Replica, Stamp};
+use headcount_base::{Replica, Scratch, Stamp};
 
 /// The number of entries at which a chunk is full; `BYTES_MAX` is the same for its length. More
 /// entries would save little memory, but a search reads half a chunk.
@@ -12,8 +12,6 @@ const BYTES_MAX: usize = 4 << 10;
 /// The start of searches moves to the end after this many appended entries, because drains and
 /// merges look for the latest ones.
 pub(super) const HINT_ENTRIES: usize = 12;
-/// The capacity with which a record and its successor are encoded. It suffices for most.
-const SPLICED_BYTES: usize = 128;
 
 /// A run of consecutive entries of a stream, usually no more than [`ENTRIES_MAX`].
 #[derive(Clone, Debug, Default)]
@@ -156,8 +154,21 @@ impl EntryChunk {
                 let (rest, before) = (records.rest.len(), first.anchor());
                 (self.start, self.before) = (self.bytes.len() - rest, before);
                 self.len -= 1;
+                self.close_front_if_wide();
             }
             _ => self.splice(id, None, writers),
+        }
+    }
+
+    /// Moves the records to the front if more bytes are unused there than they take. So the last
+    /// chunk of a short stream that is trimmed stays small, and in its allocation.
+    fn close_front_if_wide(&mut self) {
+        let unused = self.start - self.names;
+        if unused > self.bytes.len() - self.start {
+            self.bytes.drain(self.names..self.start);
+            let hint = self.inserted.filter(|(at, _)| *at >= self.start);
+            self.inserted = hint.map(|(at, before)| (at - unused, before));
+            self.start = self.names;
         }
     }
 
@@ -195,7 +206,7 @@ impl EntryChunk {
         if is_known {
             next = records.next();
         }
-        let (end, mut out) = (offset(&records), Vec::with_capacity(SPLICED_BYTES));
+        let (end, mut out) = (offset(&records), Scratch::new());
         if let Some(new) = new {
             new.put(&mut out, before, writers);
             before = new.anchor();
@@ -207,6 +218,11 @@ impl EntryChunk {
         }
         self.inserted = new.map(|_| inserted);
         self.len = self.len + usize::from(new.is_some()) - usize::from(is_known);
-        self.bytes.splice(start..end, out);
+        let (before, spliced_end) = (self.bytes.len(), start + out.len());
+        let len = before - end + spliced_end;
+        self.bytes.resize(len.max(before), 0);
+        self.bytes.copy_within(end..before, spliced_end);
+        self.bytes[start..spliced_end].copy_from_slice(&out);
+        self.bytes.truncate(len);
     }
 }

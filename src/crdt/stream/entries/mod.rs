@@ -23,7 +23,7 @@ use record::EntryRecords;
 use std::collections::btree_map::OccupiedEntry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
-use writers::Writers;
+use writers::{UNLISTED_MAX, Writers};
 
 /// A longer stream keeps its list of writers, which is small beside its entries.
 const REBUILT_CHUNKS_MAX: usize = 16;
@@ -182,7 +182,7 @@ impl StreamEntries {
 
     /// Puts an entry into its chunk. `body` is `None` if the entry is stored out of line.
     fn put_record(&mut self, id: EntryId, tag: Tag, body: Option<&[u8]>) {
-        let writer = self.writers.index_of(tag.replica, self.chunks.keys().copied());
+        let writer = self.writers.index_of(tag.replica, &self.chunks);
         if chunk_of(&self.chunks, id).is_none()
             && let Some((key, first)) = self.chunks.pop_first()
         {
@@ -278,6 +278,10 @@ impl Series<StreamPart> for StreamEntries {
     }
 
     fn drop_covered(&mut self, index: &mut StreamOrder, vector: &ReplicaMap<Stamp>) -> bool {
+        // A stream lists the chunks of its writers once it has more than that.
+        if self.chunks.len() <= UNLISTED_MAX + 1 {
+            return false;
+        }
         let kept = self.chunks_to_read(vector);
         if 2 * kept.len() >= self.chunks.len() {
             return false;

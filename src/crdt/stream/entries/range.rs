@@ -57,9 +57,9 @@ impl<'s> StreamEntry<'s> {
         match (self.record.contents, self.out_of_line()) {
             (_, Some(member)) => member.value.clone(),
             (EntryContents::Values { names, values }, _) => {
-                StreamPart::new(self.tag(), body::join(names, values).into())
+                StreamPart::new(self.tag(), &body::join(names, values))
             }
-            (EntryContents::Whole(body), _) => StreamPart::new(self.tag(), body.into()),
+            (EntryContents::Whole(body), _) => StreamPart::new(self.tag(), body),
             (EntryContents::OutOfLine, None) => StreamPart::default(),
         }
     }

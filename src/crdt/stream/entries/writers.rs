@@ -1,44 +1,64 @@
 //! The writers of a stream's entries, and the chunks that contain entries of each.
 
+use super::chunk::EntryChunk;
 use crate::EntryId;
 use headcount_base::Replica;
-use std::collections::BTreeSet;
+use smallvec::SmallVec;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// With up to this many chunks and writers, reading all chunks is cheaper than listing them.
+pub(super) const UNLISTED_MAX: usize = 4;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Writers {
     /// The records refer to their writers by the index in this list. A new writer takes the index
     /// of one that has no chunks left.
-    all: Vec<Replica>,
+    all: SmallVec<Replica, 3>,
     /// For each writer, the keys of the chunks that may have entries of it. Empty as long as there
-    /// is only one writer.
+    /// is only one writer, or the stream is short.
     chunks: Vec<BTreeSet<EntryId>>,
 }
 
 impl Writers {
+    #[inline]
     pub(crate) fn all(&self) -> &[Replica] {
         &self.all
     }
 
-    /// Returns the index of a writer, which is added if it is new. `chunks` are the keys of all
-    /// chunks.
+    /// Returns the index of a writer, which is added if it is new.
     pub(crate) fn index_of(
         &mut self,
         writer: Replica,
-        chunks: impl Iterator<Item = EntryId>,
+        chunks: &BTreeMap<EntryId, EntryChunk>,
     ) -> usize {
-        self.all.iter().rposition(|known| *known == writer).unwrap_or_else(|| {
+        let known = self.all.iter().rposition(|known| *known == writer);
+        let writers = self.all.len() + usize::from(known.is_none());
+        if self.chunks.is_empty() && writers > 1 && writers.max(chunks.len()) > UNLISTED_MAX {
+            self.list_chunks(chunks);
+        }
+        known.unwrap_or_else(|| {
             if let Some(free) = self.chunks.iter().position(BTreeSet::is_empty) {
                 self.all[free] = writer;
                 return free;
             }
             self.all.push(writer);
-            match self.all.len() {
-                1 => {}
-                2 => self.chunks = vec![chunks.collect(), BTreeSet::new()],
-                _ => self.chunks.push(BTreeSet::new()),
+            if !self.chunks.is_empty() {
+                self.chunks.push(BTreeSet::new());
             }
             self.all.len() - 1
         })
+    }
+
+    /// Begins to list the chunks of each writer. They are few, unless there was only one writer.
+    #[cold]
+    fn list_chunks(&mut self, chunks: &BTreeMap<EntryId, EntryChunk>) {
+        let keys_of = |writer: usize| {
+            let has_entries = |chunk: &EntryChunk| {
+                self.all.len() == 1 || chunk.records(&self.all).any(|it| it.writer == writer)
+            };
+            chunks.iter().filter(|(_, chunk)| has_entries(chunk)).map(|(key, _)| *key).collect()
+        };
+        self.chunks = (0..self.all.len()).map(keys_of).collect();
     }
 
     /// The keys of the chunks that may have entries of a writer; `None` if any chunk may.
@@ -75,7 +95,7 @@ impl Writers {
 
     pub(crate) fn heap_bytes(&self) -> usize {
         let keys: usize = self.chunks.iter().map(BTreeSet::len).sum();
-        self.all.capacity() * size_of::<Replica>()
+        usize::from(self.all.spilled()) * self.all.capacity() * size_of::<Replica>()
             + self.chunks.capacity() * size_of::<BTreeSet<EntryId>>()
             + keys * size_of::<EntryId>()
     }
