@@ -11,6 +11,11 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+/// All servers write a log. They do not rewrite it, because Redis does that in a child process,
+/// whose time would not be counted.
+pub const LOG: [&str; 6] =
+    ["--appendonly", "yes", "--appendfsync", "everysec", "--auto-aof-rewrite-percentage", "0"];
+
 /// Poll interval while waiting for replication to finish.
 const STEP: Duration = Duration::from_millis(5);
 

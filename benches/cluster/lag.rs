@@ -54,8 +54,6 @@ pub fn compare(extent: &Extent) -> io::Result<String> {
 
 /// Times of one write, in milliseconds.
 struct Lag {
-    /// From the request to its reply.
-    reply_ms: f64,
     /// From the reply until the first of the other servers has the write.
     one_ms: f64,
     /// From the reply until both have it.
@@ -72,28 +70,18 @@ fn probe(group: &Group, count: usize) -> io::Result<Vec<Lag>> {
     let mut lags = Vec::new();
     for _ in 0..count {
         sleep(Duration::from_micros(random.random_range(0..15_000)));
-        let sent = Instant::now();
         let Reply::Integer(value) = writer.call(&["INCR", "stamp"])? else {
             return Err(io::Error::other("INCR without a number"));
         };
-        let (reply_ms, replied) = (since_ms(sent), Instant::now());
+        let replied = Instant::now();
         until(PATIENCE, LOOK, || has(one, value))?;
         let one_ms = since_ms(replied);
         // The second server is polled only once the first has the write, so its time is the lag of
         // both together.
         until(PATIENCE, LOOK, || has(other, value))?;
-        lags.push(Lag { reply_ms, one_ms, all_ms: since_ms(replied) });
+        lags.push(Lag { one_ms, all_ms: since_ms(replied) });
     }
     Ok(lags)
-}
-
-/// Returns the times in milliseconds from sending an INCR until all other servers have it. Unlike
-/// the time from its reply, this is above zero also where the write overtakes the reply.
-///
-/// # Errors
-/// Fails if a server ends or returns an error.
-pub fn from_request_ms(group: &Group, count: usize) -> io::Result<Vec<f64>> {
-    Ok(probe(group, count)?.iter().map(|lag| lag.reply_ms + lag.all_ms).collect())
 }
 
 fn has(reader: &mut Client, value: i64) -> io::Result<bool> {

@@ -1,9 +1,9 @@
-//! Measures a cluster of three nodes that all accept writes: its life under faults, its cost, its
-//! replication lag, its memory and its recovery from partitions. It also measures many nodes at
-//! rest, nodes that divide the keys among them, what forwarding between these costs, how keys move,
-//! events and history, and nodes in three regions.
+//! Measures a cluster of three nodes that all accept writes: its life under faults, its cost at
+//! rest, its replication lag, its memory and its recovery from partitions. It also measures many
+//! nodes at rest, nodes that divide the keys among them, what forwarding between these costs, how
+//! keys move, events and history, and nodes in three regions.
 //!
-//! `cargo bench --bench cluster` takes about an hour and prints the results. `-- cost`, or the name
+//! `cargo bench --bench cluster` takes about an hour and prints the results. `-- lag`, or the name
 //! of another part, measures only that part. docs/benchmarks/running.md has the options.
 //!
 //! All nodes run on this machine, as does the load generator, whose CPU time is not counted. The
@@ -11,7 +11,6 @@
 //! `order` measures the default settings.
 
 mod catch_up;
-mod cost;
 mod deletion;
 mod divided;
 mod fan_out;
@@ -27,6 +26,7 @@ mod order;
 mod poll;
 mod recording;
 mod regions;
+mod rest;
 
 use headcount_bench_support as tools;
 use headcount_testkit::life::Size;
@@ -85,8 +85,8 @@ const QUICK: Extent = Extent {
 const PARTS: [Part<Extent>; 21] = [
     ("life", life::compare),
     ("absence", life::absence::measure),
-    ("cost", cost::compare),
-    ("many-nodes", cost::many_nodes::compare),
+    ("rest", rest::compare),
+    ("many-nodes", rest::many_nodes::compare),
     ("lag", lag::compare),
     ("healing", healing::measure),
     ("catch-up", catch_up::measure),

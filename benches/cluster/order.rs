@@ -1,5 +1,5 @@
-//! Measures what it costs to order commands on a primary. Each table compares two settings on the
-//! same three nodes.
+//! Measures how long a client waits for a command that a primary puts in order, and what a quorum
+//! costs. Each table compares two settings on the same three nodes.
 
 use super::Extent;
 use super::group::Group;
@@ -21,25 +21,12 @@ const LONE_PAUSE: Duration = Duration::from_millis(10);
 const PRIMARY: usize = 0;
 const FOLLOWER: usize = 1;
 
-/// A directive, and its values on the two sides of a comparison.
-type Sides = (&'static str, [&'static str; 2]);
-
-/// Returns the table that compares the default settings with `local-prefix *`.
+/// Returns the table of how long a SETEX takes if its client is the only one.
 ///
 /// # Errors
 /// Fails if a server ends or returns an error.
 pub fn compare(extent: &Extent) -> io::Result<String> {
-    let nodes = Group::nodes(3, &["--primary-quorum", "yes", "--single-server-view", "yes"])?;
-    let rows = rows(&nodes, ("local-prefix", ["*", ""]), extent)?;
-    let columns = ["command", "pipeline", "local", "default", "default / local"];
-    let title = "## The default and local keys\n\nThree nodes without a log, with the default \
-                 settings and with `local-prefix *`.";
-    let (costs, waits) = (table(&columns, &rows), lone_updates(&nodes, extent)?);
-    Ok(format!("{title} {}\n\n{costs}\n{waits}", method(extent)))
-}
-
-/// Returns the table of how long a SETEX takes if its client is the only one.
-fn lone_updates(nodes: &Group, extent: &Extent) -> io::Result<String> {
+    let nodes = &Group::nodes(3, &["--primary-quorum", "yes", "--single-server-view", "yes"])?;
     let (mut clients, mut rows) = (nodes.clients()?, Vec::new());
     for (name, node) in [("the primary", PRIMARY), ("a follower", FOLLOWER)] {
         let mut row = vec![name.to_owned()];
@@ -56,7 +43,8 @@ fn lone_updates(nodes: &Group, extent: &Extent) -> io::Result<String> {
         }
         rows.push(row);
     }
-    let text = "Milliseconds until a lone client has the reply to SETEX: the median (least–most).";
+    let text = "## The default and local keys\n\nMilliseconds until a lone client of three nodes \
+                without a log has the reply to SETEX: the median (least–most).";
     Ok(format!("{text}\n\n{}", table(&["the client's node", "local", "default"], &rows)))
 }
 
@@ -66,7 +54,7 @@ fn lone_updates(nodes: &Group, extent: &Extent) -> io::Result<String> {
 /// Fails if a server ends or returns an error.
 pub fn compare_quorum(extent: &Extent) -> io::Result<String> {
     let nodes = Group::nodes(3, &["--primary-prefix", "key:"])?;
-    let rows = rows(&nodes, ("primary-quorum", ["no", "yes"]), extent)?;
+    let rows = rows(&nodes, extent)?;
     let columns = ["command", "pipeline", "without", "with", "with / without"];
     let title = "## A primary with a quorum\n\nThree nodes without a log, with and without \
                  `primary-quorum`. All keys have a `primary-prefix`.";
@@ -82,7 +70,7 @@ fn method(extent: &Extent) -> String {
     )
 }
 
-fn rows(nodes: &Group, sides: Sides, extent: &Extent) -> io::Result<Vec<Vec<String>>> {
+fn rows(nodes: &Group, extent: &Extent) -> io::Result<Vec<Vec<String>>> {
     let keys = KEYS_MAX.min(extent.keys);
     let Reply::Bulk(sha) = nodes.servers[PRIMARY].call(&["SCRIPT", "LOAD", SCRIPT])? else {
         return Err(io::Error::other("the script was not loaded"));
@@ -108,7 +96,7 @@ fn rows(nodes: &Group, sides: Sides, extent: &Extent) -> io::Result<Vec<Vec<Stri
             let push = Request::new(&["LPUSH", QUEUE, &"j".repeat(200)]);
             let fill = Load { request: &push, pipeline: 16, ..load };
             let fill = (words[0] == "BRPOP").then_some(&fill);
-            rows.push(row((nodes, sides), (name, node), (fill, &load), extent.turns)?);
+            rows.push(row(nodes, (name, node), (fill, &load), extent.turns)?);
         }
     }
     Ok(rows)
@@ -116,7 +104,7 @@ fn rows(nodes: &Group, sides: Sides, extent: &Extent) -> io::Result<Vec<Vec<Stri
 
 /// Each turn begins with `fill`, which is not measured.
 fn row(
-    (nodes, (directive, values)): (&Group, Sides),
+    nodes: &Group,
     (name, node): (&str, usize),
     (fill, load): (Option<&Load<'_>>, &Load<'_>),
     turns: usize,
@@ -124,7 +112,7 @@ fn row(
     let mut costs = [Vec::new(), Vec::new()];
     // The order alternates, so that no side benefits from it.
     for side in (0..turns).flat_map(|turn| [turn % 2, (turn + 1) % 2]) {
-        configure(nodes, directive, values[side])?;
+        configure(nodes, "primary-quorum", ["no", "yes"][side])?;
         fill.map(|fill| fill.run(&[nodes.servers[node].address()])).transpose()?;
         costs[side].push(nodes.cost_us(node, load)?);
     }

@@ -1,6 +1,5 @@
 //! Shared parts of the benchmarks: statistics, tables, servers and the load generator.
 
-pub mod limiter;
 pub mod load;
 pub mod machine;
 pub mod pace;

@@ -23,24 +23,15 @@ pub fn numbered(word: &str, number: usize) -> String {
     word.replace('#', &format!("{number:0width$}", width = NUMBER.len()))
 }
 
-/// Digits within a request that differ each time.
-#[derive(Clone)]
-struct Placeholder {
-    digits: Range<usize>,
-    /// Computes their value from the request's number.
-    value: fn(usize) -> usize,
-}
-
 /// One or more commands in which the number within a key or member varies.
 #[derive(Clone)]
 pub struct Request {
     bytes: Vec<u8>,
     commands: usize,
-    placeholders: Vec<Placeholder>,
+    /// The digits that differ each time.
+    placeholders: Vec<Range<usize>>,
     /// The numbers that stand for 0, 1, 2 and so on; `None` if each stands for itself.
     chosen: Option<Rc<[usize]>>,
-    /// Whether each pipeline is wrapped in MULTI and EXEC.
-    in_transactions: bool,
 }
 
 impl Request {
@@ -49,18 +40,9 @@ impl Request {
         let words: Vec<String> = words.iter().map(|word| word.replace('#', NUMBER)).collect();
         let bulk = |word: &String| format!("${}\r\n{word}\r\n", word.len());
         let text = format!("*{}\r\n{}", words.len(), words.iter().map(bulk).collect::<String>());
-        let (bytes, placeholders) = (text.into_bytes(), Vec::new());
-        Request { bytes, commands: 1, placeholders, chosen: None, in_transactions: false }
-            .with(NUMBER, |number| number)
-    }
-
-    /// Replaces each occurrence of `text` by a number with as many digits, which `value` computes
-    /// from the request's number.
-    pub fn with(mut self, text: &str, value: fn(usize) -> usize) -> Request {
-        let found = memchr::memmem::find_iter(&self.bytes, text);
-        self.placeholders
-            .extend(found.map(|at| Placeholder { digits: at..at + text.len(), value }));
-        self
+        let found = memchr::memmem::find_iter(text.as_bytes(), NUMBER);
+        let placeholders = found.map(|at| at..at + NUMBER.len()).collect();
+        Request { bytes: text.into_bytes(), commands: 1, placeholders, chosen: None }
     }
 
     /// Makes the numbers of a load positions in this list.
@@ -72,26 +54,20 @@ impl Request {
     pub fn and(mut self, words: &[&str]) -> Request {
         let next = Request::new(words);
         let start = self.bytes.len();
-        for Placeholder { digits, value } in next.placeholders {
-            let digits = start + digits.start..start + digits.end;
-            self.placeholders.push(Placeholder { digits, value });
+        for digits in next.placeholders {
+            self.placeholders.push(start + digits.start..start + digits.end);
         }
         self.bytes.extend(next.bytes);
         self.commands += 1;
         self
     }
 
-    /// Wraps each pipeline in MULTI and EXEC.
-    pub fn in_transactions(self) -> Request {
-        Request { in_transactions: true, ..self }
-    }
-
     pub fn write(&self, number: usize, out: &mut Vec<u8>) {
         let number = self.chosen.as_ref().map_or(number, |chosen| chosen[number]);
         let start = out.len();
         out.extend_from_slice(&self.bytes);
-        for Placeholder { digits, value } in &self.placeholders {
-            let mut left = value(number);
+        for digits in &self.placeholders {
+            let mut left = number;
             for digit in out[start..][digits.clone()].iter_mut().rev() {
                 *digit = b'0' + (left % 10) as u8;
                 left /= 10;
@@ -168,10 +144,6 @@ impl Plan {
     fn next(&self, out: &mut Vec<u8>) -> usize {
         let sent = self.sent.get();
         let count = self.pipeline.min(self.requests - sent);
-        let is_transaction = self.request.in_transactions && count > 0;
-        if is_transaction {
-            out.extend_from_slice(b"*1\r\n$5\r\nMULTI\r\n");
-        }
         let mut random = self.random.borrow_mut();
         for nth in sent..sent + count {
             let number = match self.numbers {
@@ -181,11 +153,6 @@ impl Plan {
             self.request.write(number, out);
         }
         self.sent.set(sent + count);
-        if is_transaction {
-            out.extend_from_slice(b"*1\r\n$4\r\nEXEC\r\n");
-            // The replies are OK for MULTI, QUEUED for each command, and EXEC's array.
-            return count * self.request.commands + 2;
-        }
         count * self.request.commands
     }
 }

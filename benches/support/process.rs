@@ -36,15 +36,7 @@ pub fn children_cpu_ns(pid: u32) -> io::Result<u64> {
 /// # Errors
 /// Fails in the same cases as [`cpu_ns`].
 pub fn thread_cpu_ns() -> io::Result<u64> {
-    ran_ns(Path::new("/proc/thread-self/schedstat"))
-}
-
-/// Returns the CPU time of a thread in nanoseconds, given its `schedstat` file.
-///
-/// # Errors
-/// Fails in the same cases as [`cpu_ns`].
-pub fn ran_ns(schedstat: &Path) -> io::Result<u64> {
-    let text = fs::read_to_string(schedstat)?;
+    let text = fs::read_to_string("/proc/thread-self/schedstat")?;
     let field = text.split_whitespace().next().and_then(|field| field.parse().ok());
     field.ok_or_else(|| io::Error::other("schedstat without a number"))
 }

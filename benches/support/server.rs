@@ -99,16 +99,6 @@ impl Server {
         redis_programs().into_iter().map(launch).map(Server::start).collect()
     }
 
-    /// Starts each of the programs that `REDIS_SERVER` names, and Headcount as the last one. All
-    /// have their default settings, also for persistence.
-    ///
-    /// # Errors
-    /// Fails in the same cases as [`Server::redis`].
-    pub fn all_with_defaults() -> io::Result<Vec<Server>> {
-        let others = redis_programs().into_iter().map(|path| Launch::new(Kind::Redis, path));
-        others.chain([Program::Headcount.launch()]).map(Server::start).collect()
-    }
-
     /// Starts the first program of `REDIS_SERVER` that is Valkey 9 or later, if there is one.
     ///
     /// # Errors

@@ -4,8 +4,7 @@
 mod crowd;
 
 use super::Extent;
-use super::cost::LOG;
-use super::group::Group;
+use super::group::{Group, LOG};
 use super::tools::load::{CONNECTIONS, Load, Numbers, Request};
 use super::tools::selection::is_selected;
 use super::tools::{median, spread, table};

@@ -1,15 +1,21 @@
-//! Measures how long one command keeps other clients waiting.
+//! Measures how long one command keeps other clients waiting, beside Redis and Valkey.
+//!
+//! `cargo bench --bench stalls` prints the results. docs/benchmarks/running.md has the options.
 
-use super::sides::Sides;
-use super::tools::load::{Load, Numbers, Request};
-use super::tools::server::Server;
-use super::tools::{median, short, table};
+use headcount_bench_support::load::{Load, Numbers, Request};
+use headcount_bench_support::server::Server;
+use headcount_bench_support::{median, parts, short, table};
 use headcount_client::Client;
+use std::error::Error;
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::thread;
 use std::time::{Duration, Instant};
 
+/// The largest number of elements, in a full run and in a quick one.
+const EXTENTS: (usize, usize) = (1_000_000, 20_000);
+/// Every server writes a log, as they do where counts matter.
+const LOG: [&str; 2] = ["--appendonly", "yes"];
 /// Number of times that each command is measured, on new servers.
 const ROUNDS: usize = 3;
 /// Time from the last write to the command, in which the servers finish writing their logs.
@@ -56,23 +62,26 @@ const CASES: &[Case] = &[
     },
 ];
 
+fn main() -> Result<(), Box<dyn Error>> {
+    let part: parts::Part<usize> = ("stalls", compare);
+    parts::run("stalls", EXTENTS, &[part])
+}
+
 /// Runs each command on new servers, and returns a table of the longest waits.
-///
-/// # Errors
-/// Fails if a server ends or returns an error.
-pub fn compare(most: usize) -> io::Result<String> {
+fn compare(most: &usize) -> io::Result<String> {
     let (mut head, mut rows) = (Vec::new(), Vec::new());
     for case in CASES {
-        let count = ((most as f64 * case.part) as usize).max(1);
+        let count = ((*most as f64 * case.part) as usize).max(1);
         let mut waits = Vec::new();
         for _ in 0..ROUNDS {
-            let sides = Sides::start()?;
-            waits.resize(sides.servers.len(), Vec::new());
-            for (waits, server) in waits.iter_mut().zip(&sides.servers) {
-                waits.push(longest_wait(server, case, count)?);
-            }
+            let mut servers = Server::peers_with(&LOG)?;
+            servers.push(Server::headcount_with(&LOG)?);
+            waits.resize(servers.len(), Vec::new());
             head = ["command", "after"].map(str::to_owned).to_vec();
-            head.extend(sides.names()?.iter().map(|name| format!("{name}, ms")));
+            for (waits, server) in waits.iter_mut().zip(&servers) {
+                waits.push(longest_wait(server, case, count)?);
+                head.push(format!("{}, ms", server.version()?));
+            }
         }
         let mut row =
             vec![case.command.join(" "), format!("{} times {}", short(count), case.data.join(" "))];
@@ -80,7 +89,11 @@ pub fn compare(most: usize) -> io::Result<String> {
         println!("{}", row.join("  "));
         rows.push(row);
     }
-    Ok(table(&head, &rows))
+    Ok(format!(
+        "## Stalls\n\nLongest time that another client waited for a GET of another key while the \
+         command ran and half a second afterwards. Medians of {ROUNDS} new servers.\n\n{}",
+        table(&head, &rows)
+    ))
 }
 
 /// Returns the longest time in milliseconds that another client waits for a GET of another key.

@@ -1,8 +1,8 @@
 //! Compares many nodes at rest with as many Redis nodes in cluster mode.
 
-use super::{LOG, rest};
+use super::{idle_rows, turn};
 use crate::Extent;
-use crate::group::Group;
+use crate::group::{Group, LOG};
 use crate::moves::give;
 use crate::poll::{PATIENCE, until};
 use crate::tools::server::Server;
@@ -46,8 +46,8 @@ pub fn compare(extent: &Extent) -> io::Result<String> {
         sides.iter().try_for_each(|side| fill(side, layout))?;
         // The nodes compare their data when they have met, and after a move. There may be no moment
         // at which none of so many does, so this cannot be waited for.
-        sleep(7 * rest::turn(extent));
-        rows.extend(rest::idle_rows(name, &sides, extent)?);
+        sleep(7 * turn(extent));
+        rows.extend(idle_rows(name, &sides, extent)?);
     }
     Ok(format!(
         "## Many nodes at rest\n\n{nodes} nodes beside {nodes} of {} in cluster mode, where a group is a primary with \

@@ -12,26 +12,11 @@ impl Turns {
         Turns(vec![Vec::new(); sides])
     }
 
-    /// Returns the medians of Redis and of the nodes.
-    pub fn medians(&self) -> [f64; 2] {
-        [0, 1].map(|side| median(&self.0[side]))
-    }
-
-    /// Returns the ratio of a side to Redis in each turn.
-    pub fn ratios(&self, side: usize) -> Vec<f64> {
-        self.0[side].iter().zip(&self.0[0]).map(|(ours, theirs)| ours / theirs).collect()
-    }
-
     /// Returns the columns with both medians, and with the median and range of the turns' ratios.
     pub fn columns(&self) -> [String; 3] {
-        let [redis, nodes] = self.medians().map(|value| format!("{value:.2}"));
-        [redis, nodes, spread(&self.ratios(1))]
-    }
-
-    /// Returns the ratio over all turns together. Unlike the median, it includes rare work.
-    pub fn ratio_of_sums(&self) -> f64 {
-        let [redis, nodes] = [0, 1].map(|side| self.0[side].iter().sum::<f64>());
-        nodes / redis
+        let [redis, nodes] = [0, 1].map(|side| format!("{:.2}", median(&self.0[side])));
+        let ratios = self.0[1].iter().zip(&self.0[0]).map(|(ours, theirs)| ours / theirs);
+        [redis, nodes, spread(&ratios.collect::<Vec<f64>>())]
     }
 }
 
