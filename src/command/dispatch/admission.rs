@@ -13,17 +13,12 @@ const FOR_SUBSCRIBERS: &str = "only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / Q
 
 impl Batch<'_, '_> {
     /// Checks the conditions under which a command may run, in Redis's order.
-    pub(super) fn admit<'a>(
+    pub(super) fn admit(
         &mut self,
-        planned: Planned,
+        request: &ResolvedRequest<'_>,
         session: &mut Session,
-        args: Args<'a>,
-    ) -> Result<ResolvedRequest<'a>, (Option<&'static CommandEntry>, Refusal)> {
-        let entry = match planned.entry {
-            Some(entry) => entry,
-            // The lookup is repeated to find the reason.
-            None => resolve(args, None)?,
-        };
+    ) -> Result<(), (Option<&'static CommandEntry>, Refusal)> {
+        let entry = request.entry;
         self.note_last(entry, session);
         let refused = |text: &str| Err((Some(entry), Refusal::Error(text.as_bytes().to_vec())));
         let flags = flags_of(entry, session);
@@ -33,8 +28,7 @@ impl Batch<'_, '_> {
         if session.transaction.queue.is_some() && flags.has(Flags::NO_MULTI) {
             return refused(NO_MULTI);
         }
-        let request = ResolvedRequest::with_hash(entry, args, planned.hash);
-        if let Err(text) = self.permit(session, &request) {
+        if let Err(text) = self.permit(session, request) {
             return refused(&text);
         }
         if self.node.keyspace.locks.is_held_up() && !flags.has(Flags::ALLOW_BUSY) {
@@ -53,7 +47,7 @@ impl Batch<'_, '_> {
         let disk_error = self.node.disk().filter(|_| needs_disk).and_then(|it| misconf(it, config));
         // The memory and the disk that count are those of the node that has the keys.
         if let Some(text) = (is_full && grows).then(|| out_of_memory(self.node)).or(disk_error)
-            && !self.has_only_remote_keys(&request, session)
+            && !self.has_only_remote_keys(request, session)
         {
             return refused(&text);
         }
@@ -67,7 +61,7 @@ impl Batch<'_, '_> {
         {
             return refused(&format!("ERR Can't execute '{}': {FOR_SUBSCRIBERS}", entry.full_name));
         }
-        Ok(request)
+        Ok(())
     }
 
     /// Checks the user's permissions, logging a denial, and whether the command supports

@@ -32,6 +32,7 @@ pub(crate) fn open<'k>(
         Reach::Browse | Reach::Engine => open(Scope::Scan, Mode::Shared),
         Reach::Script => open(Scope::Script, Mode::Exclusive),
         _ if is_wide(request) => open(Scope::All(&databases_of(keyspace, db, request.args)), mode),
+        Reach::Keys if request.key_arguments.is_empty() => open(Scope::Keys(&[]), mode),
         _ => open(Scope::Keys(&keys(keyspace, request, db)), mode),
     }
 }

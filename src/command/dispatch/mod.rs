@@ -111,7 +111,16 @@ impl<'b, 'c> Batch<'b, 'c> {
         let (begin, mode) = (out.len(), session.modes.reply);
         let was_caching = session.modes.caching;
         let follows_linearizable = matches!(session.after, After::AwaitLinearizable(_));
-        let admitted = self.admit(planned, session, args);
+        // The request is large, so it is built in its place and only lent.
+        let request;
+        // The lookup of a refused request is repeated to find the reason.
+        let admitted = match planned.entry.map_or_else(|| resolve(args, None), Ok) {
+            Ok(entry) => {
+                request = ResolvedRequest::with_hash(entry, args, planned.hash);
+                self.admit(&request, session).map(|()| &request)
+            }
+            Err(refused) => Err(refused),
+        };
         // Messages from before the command, such as invalidations of keys evicted to make room for
         // it, precede its reply.
         while let Some(message) = session.client.pop() {
@@ -120,36 +129,25 @@ impl<'b, 'c> Batch<'b, 'c> {
         let start = out.len();
         match admitted {
             Ok(request) if request.entry.command.reach == Reach::Wrapped => {
-                self.execute_synced(&request, session, out);
+                self.execute_synced(request, session, out);
             }
-            Ok(request) if self.is_linearizable(&request) => {
-                self.submit_linearizable(&request, session, out);
+            Ok(request) if self.is_linearizable(request) => {
+                self.submit_linearizable(request, session, out);
             }
             Ok(request) if session.transaction.queue.is_some() => {
-                self.execute_after_multi(&request, session, out);
+                self.execute_after_multi(request, session, out);
             }
-            Ok(request) => match self.destination(&request, session) {
+            Ok(request) => match self.destination(request, session) {
                 Destination::Here => {
-                    self.run_here(&request, session, out);
+                    self.run_here(request, session, out);
                     let is_heard = mode == ReplyMode::On && session.modes.reply == ReplyMode::On;
                     if !is_heard && !matches!(session.after, After::Repeat) {
                         silence(request.entry, mode, session, out, start);
                     }
                 }
-                elsewhere => self.dispatch_elsewhere(&request, elsewhere, session, out),
+                elsewhere => self.dispatch_elsewhere(request, elsewhere, session, out),
             },
-            Err((entry, refusal)) => {
-                self.refuse(entry, refusal, session, out);
-                // MONITOR shows an EXEC even if it is refused.
-                if let Some(exec) = entry.filter(|entry| entry.is_exec())
-                    && self.node.monitors.any()
-                {
-                    self.feed_monitors(exec, session, args);
-                }
-                if take_silence(session) {
-                    out.truncate(start);
-                }
-            }
+            Err(refused) => self.refuse_unadmitted(refused, session, args, out),
         }
         if follows_linearizable && let After::AwaitLinearizable(pending) = &mut session.after {
             // This reply must follow those that the session still awaits from the consensus thread.
@@ -253,6 +251,27 @@ impl<'b, 'c> Batch<'b, 'c> {
         }
     }
 
+    #[cold]
+    fn refuse_unadmitted(
+        &self,
+        (entry, refusal): (Option<&CommandEntry>, Refusal),
+        session: &mut Session,
+        args: Args<'_>,
+        out: &mut Vec<u8>,
+    ) {
+        let start = out.len();
+        self.refuse(entry, refusal, session, out);
+        // MONITOR shows an EXEC even if it is refused.
+        if let Some(exec) = entry.filter(|entry| entry.is_exec())
+            && self.node.monitors.any()
+        {
+            self.feed_monitors(exec, session, args);
+        }
+        if take_silence(session) {
+            out.truncate(start);
+        }
+    }
+
     /// Logs a cross-protocol attack.
     fn report_attack(&self, session: &Session) {
         if !self.node.log_limits.clients.admits("attack") {
@@ -352,7 +371,7 @@ impl<'b, 'c> Batch<'b, 'c> {
         };
         let can_repeat = session.can_repeat();
         loop {
-            let keys = match only_key {
+            let mut opened = match only_key {
                 // This is by far the most frequent case.
                 Some((_, key)) if can_repeat => keyspace.try_open_once(key, mode, self.now_ms),
                 Some((_, key)) => keyspace.try_open(key, mode, self.now_ms),
@@ -361,7 +380,7 @@ impl<'b, 'c> Batch<'b, 'c> {
                     locking::open(keyspace, request, db, how, self.now_ms)
                 }
             };
-            let Some(mut keys) = keys.filter(|keys| !keys.needs_purge()) else {
+            let Some(keys) = opened.as_mut().filter(|keys| !keys.needs_purge()) else {
                 return Err(match can_repeat && !keyspace.locks.is_held_up() {
                     true => CommandError::Contended,
                     false => CommandError::fixed(busy(self.node)),
@@ -374,7 +393,7 @@ impl<'b, 'c> Batch<'b, 'c> {
                     CommandError::Contended
                 });
             }
-            match self.run_locked(request, only_key, session, out, &mut keys) {
+            match self.run_locked(request, only_key, session, out, keys) {
                 Err(CommandError::NeedsExclusive) if mode == Mode::Shared => {
                     out.truncate(start);
                     mode = Mode::Exclusive;

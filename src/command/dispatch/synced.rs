@@ -56,7 +56,9 @@ impl Batch<'_, '_> {
     ) -> Result<(), Refused> {
         let refused = |text: String| (Some(wrapper.entry), Refusal::Error(text.into_bytes()));
         let timeout_ms = timeout_ms(wrapper.args).map_err(refused)?;
-        let request = self.admit(Planned::default(), session, wrapper.args.from(WRAPPER_WORDS))?;
+        let args = wrapper.args.from(WRAPPER_WORDS);
+        let request = ResolvedRequest::new(resolve(args, None)?, args);
+        self.admit(&request, session)?;
         check_wrappable(&request).map_err(refused)?;
         if self.is_linearizable(&request) {
             self.submit_linearizable(&request, session, out);

@@ -171,12 +171,28 @@ impl Keyspace {
         wait: WaitPolicy,
         now_ms: u64,
     ) -> Option<Keys<'_>> {
-        let mode = self.mode_for(mode);
-        let mut scope = self.open_shard(self.lock_of(key), mode, wait, now_ms)?;
-        scope.needs_purge = match mode {
-            Mode::Exclusive => scope.purge_opened_step(key),
-            Mode::Shared => self.is_flushing(),
+        let (lock, mode) = (self.lock_of(key), self.mode_for(mode));
+        let guards = Guards::one(self, lock, mode, wait)?;
+        let has_expired = || {
+            let entry = guards.get(lock).and_then(|guard| guard.shard().find(key.hash, key.name));
+            entry.is_some_and(|entry| entry.first_expiry_ms() <= now_ms)
         };
+        if self.is_flushing() || mode == Mode::Exclusive && has_expired() {
+            return self.open_to_purge(guards, key, now_ms);
+        }
+        // A scope is large. One that is returned untouched is built in the caller's place.
+        Some(Keys::new(self, guards, None, now_ms))
+    }
+
+    #[inline(never)]
+    fn open_to_purge<'k>(
+        &'k self,
+        guards: Guards<'k>,
+        key: KeyRef<'_>,
+        now_ms: u64,
+    ) -> Option<Keys<'k>> {
+        let mut scope = Keys::new(self, guards, None, now_ms);
+        scope.needs_purge = !scope.are_exclusive() || scope.purge_opened_step(key);
         Some(scope)
     }
 
@@ -187,12 +203,14 @@ impl Keyspace {
         wait: WaitPolicy,
         now_ms: u64,
     ) -> Option<Keys<'_>> {
-        let mode = self.mode_for(mode);
-        let mut locks: SmallVec<u32, 16> = keys.iter().map(|key| self.lock_of(*key)).collect();
+        if keys.is_empty() {
+            return Some(Keys::new(self, Guards::none(), None, now_ms));
+        }
+        let (mode, mut locks) = (self.mode_for(mode), SmallVec::<u32, 16>::new());
+        locks.extend(keys.iter().map(|key| self.lock_of(*key)));
         locks.sort_unstable();
         locks.dedup();
         let mut scope = match locks[..] {
-            [] => Keys::new(self, Guards::none(), None, now_ms),
             [only] if !self.has_peers() || is_one_key(keys) => {
                 self.open_shard(only, mode, wait, now_ms)?
             }
