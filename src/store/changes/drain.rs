@@ -121,7 +121,9 @@ impl<'a> Drain<'a> {
     }
 
     fn multi_key_shards(&mut self) {
-        let written = std::mem::take(&mut *self.keyspace.grouped.lock());
+        let mut written = std::mem::take(&mut *self.keyspace.grouped.lock());
+        // Most of these shards have not been written since this drain has visited them.
+        written.retain(|(lock, _)| self.keyspace.is_dirty(*lock));
         sorted_locks(&written).into_iter().for_each(|lock| self.shard(lock));
     }
 
@@ -181,15 +183,13 @@ impl<'a> Drain<'a> {
 
     /// Locks and drains a shard. Clients can lock it between two steps of a large collection.
     fn shard(&mut self, lock: u32) {
-        if self.target == DrainTarget::Log {
-            let Drain { keyspace, sink, garbage, .. } = self;
-            let sink = &mut |db, name: &[u8], delta: &Delta<'_>| {
-                sink(Drained::for_log(db, name, delta));
-            };
-            keyspace.drain_flushed(lock, sink, garbage);
-        }
         for max in (0..).map(|step| MEMBERS_AT_ONCE + step / STEPS_PER_GROWTH) {
             let mut shard = self.keyspace.shard(lock).write();
+            if self.target == DrainTarget::Log && !shard.flushed.is_empty() {
+                drop(shard);
+                self.flushed(lock);
+                shard = self.keyspace.shard(lock).write();
+            }
             if !shard.sums.get_mut().as_slice().is_empty() {
                 if is_planted!(SumsInNextBatch) {
                     self.locked_shard(db_of(lock), &mut shard, max);
@@ -202,6 +202,15 @@ impl<'a> Drain<'a> {
             }
             leave_to_others(shard);
         }
+    }
+
+    #[cold]
+    fn flushed(&mut self, lock: u32) {
+        let Drain { keyspace, sink, garbage, .. } = self;
+        let sink = &mut |db, name: &[u8], delta: &Delta<'_>| {
+            sink(Drained::for_log(db, name, delta));
+        };
+        keyspace.drain_flushed(lock, sink, garbage);
     }
 
     /// Writes the pending sums of a shard. Peers get most of them at once, and the histories of the

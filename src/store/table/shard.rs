@@ -51,11 +51,11 @@ pub(crate) struct Shard {
     pub(crate) removed: Vec<Removal>,
     /// The former contents of the shard, once for each FLUSHDB since the last drain.
     pub(crate) flushed: Vec<Shard>,
-    /// While a flush has yet to reach the shard, the hashes of the keys that it has to leave alone.
-    pub(crate) flushed_early: Option<BTreeSet<u64>>,
     /// The latest GC cycle in which this shard has dropped tombstones or found an expiry causally
     /// stable; 0 if there was none since startup.
     pub(crate) collected: GcCycle,
+    /// While a flush has yet to reach the shard, the hashes of the keys that it has to leave alone.
+    pub(crate) flushed_early: Option<BTreeSet<u64>>,
     pub(super) loan: Option<Box<Loan>>,
 }
 
@@ -74,7 +74,7 @@ pub(crate) fn load_shard(shard: &ShardLock, usage: ShardUse) {
     let end = match usage {
         ShardUse::Read => offset_of!(Shard, stable_deadlines),
         ShardUse::Merge => offset_of!(Shard, dirty) - size_of::<Vec<u64>>(),
-        ShardUse::Write => offset_of!(Shard, expiry_tree),
+        ShardUse::Write => offset_of!(Shard, flushed_early),
     };
     prefetch_start(shard, ShardLock::HEAD_BYTES + end);
 }
