@@ -142,23 +142,40 @@ impl Listing<'_, '_> {
 
     /// Visits every visible key of a database.
     pub fn for_each_name(self, db: u16, visit: &mut dyn FnMut(&[u8])) {
-        self.for_each_entry(db, &mut |entry| visit(&entry.name));
+        self.for_each_matching(db, &|_| true, visit);
     }
 
     /// Visits every visible key of a database in a hash slot.
     pub fn for_each_in_slot(self, db: u16, slot: u16, visit: &mut dyn FnMut(&[u8])) {
-        self.for_each_entry(db, &mut |entry| {
-            if key_slot(&entry.name) == slot {
-                visit(&entry.name);
-            }
-        });
+        self.for_each_matching(db, &|name| key_slot(name) == slot, visit);
+    }
+
+    /// Visits every visible key of a database whose name `matches`. The name is checked first,
+    /// because finding out whether a key has expired may cost a cache miss.
+    pub fn for_each_matching(
+        self,
+        db: u16,
+        matches: &dyn Fn(&[u8]) -> bool,
+        visit: &mut dyn FnMut(&[u8]),
+    ) {
+        self.for_each_entry_matching(db, matches, &mut |entry| visit(&entry.name));
     }
 
     /// Visits every visible entry of a database.
     pub(crate) fn for_each_entry(self, db: u16, visit: &mut dyn FnMut(&Entry)) {
+        self.for_each_entry_matching(db, &|_| true, visit);
+    }
+
+    fn for_each_entry_matching(
+        self,
+        db: u16,
+        matches: &dyn Fn(&[u8]) -> bool,
+        visit: &mut dyn FnMut(&Entry),
+    ) {
+        let is_wanted = |entry: &&Entry| matches(&entry.name) && self.is_visible(entry);
         for lock in self.keys.keyspace.locks_of(db) {
             self.keys.with_shard(lock, |shard| {
-                shard.iter_visible().filter(|entry| self.is_visible(entry)).for_each(&mut *visit);
+                shard.iter_visible().filter(is_wanted).for_each(&mut *visit);
             });
         }
     }
