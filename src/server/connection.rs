@@ -22,6 +22,7 @@ mod waiting;
 use super::events::ConnectionEvents;
 use super::io_buffers::{IoBuffers, READ_BYTES, ReplyBuffers, WRITE_BYTES, append_input, recycle};
 use super::output::OutputBuffer;
+use super::queue::yield_to_ready_tasks;
 use super::requests::Requests;
 use super::transport::Transport;
 use super::workers::WorkerState;
@@ -206,16 +207,10 @@ impl Connection<'_> {
                 }
                 let has_kept_up = !self.has_unsent();
                 self.send().await?;
-                match stop {
-                    Stop::Starved => break,
-                    Stop::Full if self.wants_counts() => Box::pin(self.await_counts()).await?,
-                    Stop::Full if has_kept_up && self.has_unsent() => self.await_reader().await?,
-                    Stop::Full if self.stream.is_http() => self.shared.yield_in_turn().await,
-                    Stop::Full => tokio::task::yield_now().await,
-                    Stop::Paused { writes } => self.await_unpause(writes).await?,
-                    Stop::After => self.finish_command().await?,
-                    Stop::Broken => return Err(self.close().await),
+                if matches!(stop, Stop::Starved) {
+                    break;
                 }
+                self.await_next_batch(stop, has_kept_up).await?;
                 if self.session.client.killed() {
                     return Err(End::Ended);
                 }
@@ -226,6 +221,22 @@ impl Connection<'_> {
             }
             self.check_input()?;
         }
+    }
+
+    /// Waits for whatever has stopped a batch. `has_kept_up` says that the client had taken all
+    /// earlier replies when those of the batch were sent.
+    async fn await_next_batch(&mut self, stop: Stop, has_kept_up: bool) -> Result<(), End> {
+        match stop {
+            Stop::Starved => {}
+            Stop::Full if self.wants_counts() => Box::pin(self.await_counts()).await?,
+            Stop::Full if has_kept_up && self.has_unsent() => self.await_reader().await?,
+            Stop::Full if self.stream.is_http() => self.shared.yield_in_turn().await,
+            Stop::Full => tokio::task::yield_now().await,
+            Stop::Paused { writes } => self.await_unpause(writes).await?,
+            Stop::After => self.finish_command().await?,
+            Stop::Broken => return Err(self.close().await),
+        }
+        Ok(())
     }
 
     /// Answers the requests that have been executed, and leaves the others undone.
@@ -248,6 +259,9 @@ impl Connection<'_> {
                 self.send_messages().await?;
             }
             match poll_fn(|context| self.poll_read(context)).await? {
+                // Publishers get their replies first. Their next messages then arrive during the
+                // delivery of these, and share one write to each subscriber.
+                None if self.session.client.inbox_bytes() != 0 => yield_to_ready_tasks().await,
                 None => {}
                 Some(0) => return Err(self.close().await),
                 Some(count) => return Ok(count),
