@@ -9,7 +9,9 @@ pub struct OneLine<W>(pub W);
 impl<W: Write> Write for OneLine<W> {
     fn write_str(&mut self, text: &str) -> fmt::Result {
         // The control characters beyond ASCII begin with the byte 0xc2.
-        if text.bytes().all(|byte| !byte.is_ascii_control() && byte != 0xc2) {
+        // A loop without an early exit is vectorised.
+        let may_be_control = |byte: u8| (byte < 0x20) | (byte == 0x7f) | (byte == 0xc2);
+        if !text.bytes().fold(false, |found, byte| found | may_be_control(byte)) {
             return self.0.write_str(text);
         }
         for piece in text.split_inclusive(char::is_control) {

@@ -39,19 +39,20 @@ impl Config {
     ) -> Vec<(&'a [u8], Vec<u8>)> {
         let mut found: Vec<(&'a [u8], &Directive)> = Vec::new();
         for &pattern in patterns {
-            let glob = is_glob(pattern);
-            for (name, directive) in names() {
-                let is_new = || found.iter().all(|(known, _)| !known.eq_ignore_ascii_case(name));
-                let is_meant = match directive.visibility {
-                    Visibility::ByPattern if glob => matches(pattern, name),
-                    Visibility::ByPattern | Visibility::ByName => {
-                        name.eq_ignore_ascii_case(pattern)
-                    }
-                    Visibility::FilesOnly => false,
-                };
-                if is_meant && is_new() {
-                    found.push((if glob { name } else { pattern }, directive));
+            let mut add = |(name, directive): (&'a [u8], &'static Directive)| {
+                if found.iter().all(|(known, _)| !known.eq_ignore_ascii_case(name)) {
+                    found.push((name, directive));
                 }
+            };
+            if is_glob(pattern) {
+                let listed = names().filter(|(_, it)| it.visibility == Visibility::ByPattern);
+                listed
+                    .filter(|(name, _)| matches(pattern, name))
+                    .for_each(|(name, it)| add((name, it)));
+            } else if let Some(directive) = table::find(pattern)
+                && directive.visibility != Visibility::FilesOnly
+            {
+                add((pattern, directive));
             }
         }
         found.into_iter().map(|(name, directive)| (name, directive.show(self))).collect()

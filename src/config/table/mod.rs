@@ -49,7 +49,9 @@ pub fn directives() -> impl Iterator<Item = &'static Directive> {
 /// Finds a directive by its name or an alias, ignoring case.
 pub fn find(name: &[u8]) -> Option<&'static Directive> {
     let is_meant = |known: &str| known.as_bytes().eq_ignore_ascii_case(name);
-    directives().find(|directive| directive.names().any(is_meant))
+    directives().find(|directive| {
+        is_meant(directive.name) || directive.aliases.iter().copied().any(is_meant)
+    })
 }
 
 /// Returns the directive name that is most similar to `name`, if any is close enough to suggest.

@@ -87,8 +87,7 @@ fn genpass(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     }
     // Each hexadecimal digit encodes 4 bits, so the number of bits is rounded up.
     let digits = (bits.unsigned_abs() as usize).div_ceil(4);
-    let bytes: [u8; GENPASS_MAX_BITS as usize / 8] = rand::random();
-    let text: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
-    call.reply.bulk(text.get(..digits).unwrap_or(&text).as_bytes());
+    let digit = |_| b"0123456789abcdef"[usize::from(rand::random::<u8>() % 16)];
+    call.reply.bulk(&(0..digits).map(digit).collect::<Vec<u8>>());
     Ok(())
 }

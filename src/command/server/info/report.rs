@@ -7,6 +7,8 @@ use std::fmt::{self, Display, Write};
 
 /// A little more than the average length of a line of INFO.
 const USUAL_LINE_BYTES: usize = 40;
+/// Number of lines for which a section makes room when it begins.
+const USUAL_SECTION_LINES: usize = 64;
 
 /// The fields of INFO by section. [`Display`] gives the reply: sections of `name:value` lines.
 #[derive(Default)]
@@ -43,9 +45,11 @@ pub enum InfoValue {
 
 impl InfoReport {
     pub(super) fn begin(&mut self, title: &'static str) {
+        self.lines.reserve(USUAL_SECTION_LINES);
         self.lines.push(Line::Title(title));
     }
 
+    #[inline]
     pub fn field(&mut self, name: impl Into<Cow<'static, str>>, value: impl Into<InfoValue>) {
         self.lines.push(Line::Field(name.into(), value.into()));
     }
@@ -84,16 +88,18 @@ impl InfoReport {
     /// Returns the reply of INFO.
     pub(super) fn text(&self) -> String {
         let mut text = String::with_capacity(self.lines.len() * USUAL_LINE_BYTES);
+        let mut field = String::with_capacity(USUAL_LINE_BYTES);
         for (index, line) in self.lines.iter().enumerate() {
             match line {
                 Line::Title(title) => {
                     text.extend([if index == 0 { "# " } else { "\r\n# " }, title])
                 }
                 Line::Field(name, value) => {
+                    field.clear();
+                    field.extend([&**name, ":"]);
                     // Writing to a `String` cannot fail.
-                    let _ = OneLine(&mut text).write_str(name);
-                    text.push(':');
-                    let _ = value.write(&mut OneLine(&mut text));
+                    let _ = value.write(&mut field);
+                    let _ = OneLine(&mut text).write_str(&field);
                 }
             }
             text.push_str("\r\n");
