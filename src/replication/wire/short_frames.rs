@@ -30,25 +30,43 @@ fn history_bytes(payload_len: usize) -> usize {
     (16 * payload_len).next_power_of_two().clamp(2 << 10, 8 << 10)
 }
 
+/// A control message up to this size is compressed against only so much of the history, in which
+/// it finds the last message of its kind.
+const TINY_BYTES: usize = 64;
+const TINY_HISTORY_BYTES: usize = 384;
+
 /// The latest small payloads on a connection, for each of [`KINDS`]. Both ends have the same.
 #[derive(Debug, Default)]
-pub(super) struct History([Vec<u8>; KINDS.len()]);
+pub(super) struct History([Payloads; KINDS.len()]);
+
+/// The latest payloads of one kind, one after the other.
+#[derive(Debug, Default)]
+struct Payloads {
+    bytes: Vec<u8>,
+    /// The bytes before this position have left the history. They are removed for many frames at
+    /// once.
+    start: usize,
+}
 
 impl History {
     fn of(&self, kind: u8) -> Option<&[u8]> {
-        Some(&self.0[KINDS.iter().position(|it| *it == kind)?])
+        let Payloads { bytes, start } = &self.0[KINDS.iter().position(|it| *it == kind)?];
+        bytes.get(*start..)
     }
 
     /// Adds the payload of a frame in either form, if it is small enough for a short one.
     pub(super) fn note(&mut self, kind: u8, payload: &[u8]) {
         let at = KINDS.iter().position(|it| *it == kind);
-        if let Some(history) =
+        if let Some(Payloads { bytes, start }) =
             at.filter(|_| payload.len() <= PAYLOAD_BYTES_MAX).map(|at| &mut self.0[at])
         {
-            let bytes = history_bytes(payload.len());
-            history.drain(..(history.len() + payload.len()).saturating_sub(bytes));
-            history.reserve_exact(bytes - history.len());
-            history.extend_from_slice(payload);
+            let (kept, len) = (history_bytes(payload.len()), bytes.len() + payload.len());
+            *start = len.saturating_sub(kept).max(*start);
+            if len > bytes.capacity() {
+                bytes.drain(..std::mem::take(start));
+                bytes.reserve_exact(kept + kept / 8 - bytes.len());
+            }
+            bytes.extend_from_slice(payload);
         }
     }
 
@@ -94,8 +112,10 @@ impl History {
         let history = self
             .of(frame.kind())
             .filter(|it| !it.is_empty() && frame.len() <= PAYLOAD_BYTES_MAX)?;
-        let mut block = [0; get_maximum_output_size(PAYLOAD_BYTES_MAX)];
-        let len = compress_into_with_dict(frame.payload(), &mut block, history).ok()?;
+        let is_tiny = frame.kind() == KIND_CONTROL && frame.len() <= TINY_BYTES;
+        let skipped = if is_tiny { history.len().saturating_sub(TINY_HISTORY_BYTES) } else { 0 };
+        let mut block = vec![0; get_maximum_output_size(frame.len())];
+        let len = compress_into_with_dict(frame.payload(), &mut block, &history[skipped..]).ok()?;
         let [low, high] = u16::try_from(len).ok()?.to_le_bytes();
         let length: &[u8] =
             if len < LENGTH_FOLLOWS.into() { &[low] } else { &[LENGTH_FOLLOWS, low, high] };
