@@ -4,6 +4,8 @@ use std::collections::VecDeque;
 
 /// Number of intervals that the average covers.
 const SAMPLES: usize = 16;
+/// A node at rest takes fewer samples. Those that are older than this do not count then.
+const AGE_MAX_MS: u64 = 1_700;
 
 /// The totals at one point in time.
 #[derive(Clone, Copy, Debug, Default)]
@@ -29,9 +31,12 @@ pub(crate) struct Sampler {
 }
 
 impl Sampler {
-    /// Adds a sample, and drops the oldest one if there are enough.
+    /// Adds a sample, and drops those that the average no longer covers.
     pub(crate) fn add(&mut self, sample: RateSample) {
-        if self.samples.len() > SAMPLES {
+        let is_old = |it: &RateSample| sample.unix_ms.saturating_sub(it.unix_ms) > AGE_MAX_MS;
+        while self.samples.len() > SAMPLES
+            || self.samples.len() > 1 && self.samples.front().is_some_and(is_old)
+        {
             self.samples.pop_front();
         }
         self.samples.push_back(sample);
@@ -68,6 +73,17 @@ mod tests {
         for tick in 0..100 {
             let commands = if tick < 50 { 10 * tick } else { 1000 + 10 * tick };
             sampler.add(RateSample { unix_ms: tick * 100, commands, ..RateSample::default() });
+        }
+        assert_eq!(sampler.rates().commands_per_second, 100);
+    }
+
+    #[test]
+    fn a_rest_does_not_lower_the_rates_after_it() {
+        let mut sampler = Sampler::default();
+        let resting = (0..20).map(|second| (second * 1_000, 0));
+        let busy = (1..=10).map(|tick| (19_000 + tick * 100, tick * 10));
+        for (unix_ms, commands) in resting.chain(busy) {
+            sampler.add(RateSample { unix_ms, commands, ..RateSample::default() });
         }
         assert_eq!(sampler.rates().commands_per_second, 100);
     }
