@@ -44,7 +44,7 @@ pub use cluster::consensus::{
 };
 pub use cluster::directory::{Listing, Listings, Preference, Presence};
 pub use cluster::meetings::Met;
-pub use cluster::outcomes::OutcomeRelay;
+pub use cluster::outcomes::{DirectSender, OutcomeRelay};
 pub use cluster::role::reported_primary;
 pub use cluster::sentinel::{SentinelState, is_sentinel_event};
 pub use disk::Disk;
@@ -110,6 +110,8 @@ pub struct Node {
     pub clients: Arc<Clients>,
     pub stats: Stats,
     pub timer_stats: TimerStats,
+    /// Raised by requests and by data from peers. Without it, the timers run only once a second.
+    pub activity: headcount_store::WriteSignal,
     /// The problems of the node and its cluster.
     pub health: health::Board,
     pub slowlog: SlowLog,
@@ -207,6 +209,7 @@ impl Node {
             clients,
             stats,
             timer_stats: TimerStats::default(),
+            activity: Default::default(),
             health: health::Board::default(),
             slowlog: SlowLog::default(),
             log_limits: LogLimits::default(),

@@ -11,7 +11,9 @@ use headcount_config::Config;
 use headcount_replication::Arrival;
 use headcount_replication::batch::FRAME_BYTES_MAX;
 use headcount_replication::handshake::{BusyNode, Forwarder, HandshakeError, HandshakeServer};
-use headcount_replication::message::{KIND_ENVELOPES, KIND_POSTS, KIND_STATES, is_of_round};
+use headcount_replication::message::{
+    KIND_CONTROL, KIND_ENVELOPES, KIND_POSTS, KIND_STATES, is_of_round,
+};
 use headcount_replication::{Affected, InputFault, Packet, PeerFrame, PeerRefusal};
 use headcount_store::ScriptsBlocked;
 use std::net::SocketAddr;
@@ -206,6 +208,9 @@ async fn receive_some(
         // A question of a round is short, but its answer takes milliseconds.
         let turns =
             if is_of_round(&frame) { ROUND_TURNS } else { usize::from(*turn_bytes >= TURN_BYTES) };
+        if frame.kind != KIND_CONTROL {
+            connection.shared.node.activity.raise();
+        }
         let is_page = frame.kind == KIND_STATES;
         match frame.kind {
             KIND_ENVELOPES => consensus::receive(connection, &frame.payload)?,
@@ -253,7 +258,9 @@ impl PeerConnection {
     ) -> Result<(), ConnectionError> {
         let shared = &self.shared;
         let affected = shared.engine_with_keys(beside, |engine, keyspace, now| {
-            engine.receive(keyspace, self.id, frame, now)
+            let affected = engine.receive(keyspace, self.id, frame, now)?;
+            let has_answered = engine.answer_ack_requests(keyspace, now);
+            Ok::<_, InputFault>(if has_answered { Affected::AllPeers } else { affected })
         })?;
         match affected {
             Affected::Sender => shared.follow_up_with(self.peer),

@@ -5,7 +5,8 @@
 //! `replication::engine`.) Each pair of nodes has two connections, one dialled by each node. The
 //! node that has dialled sends (`outgoing`), the node that has accepted receives (`incoming`).
 //! While that thread is stalled, another one may send `keepalives`. Where a link is broken, the
-//! connections run through `tunnels`.
+//! connections run through `tunnels`. Serving threads send what their clients wait for through
+//! `outlets`.
 #![warn(unreachable_pub)]
 
 mod announce;
@@ -22,6 +23,7 @@ mod keepalives;
 mod listener;
 mod outbox;
 mod outgoing;
+mod outlets;
 mod pending;
 mod posts;
 mod repeated_errors;

@@ -1,9 +1,18 @@
 //! The frames that are being written to a socket.
 
 use bytes::{Buf, Bytes};
-use headcount_replication::{EncodedFrame, FrameWriter};
+use headcount_base::NodeId;
+use headcount_replication::{ConnectionId, EncodedFrame, FrameWriter, Now, ReplicationEngine};
 use std::collections::VecDeque;
 use std::io::IoSlice;
+
+/// Size of the waiting frames at which no more are taken from the engine before they are written.
+pub(crate) const BATCH_BYTES: usize = 256 << 10;
+/// A large frame is counted as sent in pieces of this size, so that its progress shows.
+pub(crate) const COUNTED_BYTES: usize = 256 << 10;
+/// Maximum number of frames that are written together. One system call writes no more, with two
+/// pieces for each frame.
+const BATCH_FRAMES: usize = 32;
 
 /// Frames that are written together, with as few system calls as the socket allows.
 #[derive(Debug, Default)]
@@ -15,14 +24,35 @@ pub(crate) struct WriteBuffer {
 }
 
 impl WriteBuffer {
-    /// Adds a frame. If the writer makes bundles, the frame may wait for [`WriteBuffer::flush`].
+    /// Adds a frame. If the writer makes bundles, the frame may wait for [`WriteBuffer::finish`].
     pub(crate) fn push(&mut self, frame: &EncodedFrame) {
         self.writer.push(frame, &mut |piece| add(&mut self.pieces, &mut self.remaining, piece));
     }
 
-    /// Ends the bundle that is being written.
-    pub(crate) fn flush(&mut self) {
+    /// Adds the next frames that the engine has for a connection to a peer. Returns false if the
+    /// engine has no further ones.
+    pub(crate) fn pull(
+        &mut self,
+        engine: &mut ReplicationEngine,
+        (connection, peer): (ConnectionId, NodeId),
+    ) -> bool {
+        self.writer.bundles = engine.peers.takes_bundles(peer);
+        for _ in 0..BATCH_FRAMES {
+            if self.remaining >= BATCH_BYTES {
+                break;
+            }
+            match engine.next_frame(connection) {
+                Some(frame) => self.push(&frame),
+                None => return false,
+            }
+        }
+        true
+    }
+
+    /// Ends the bundle that is being written, and counts the new bytes as sent.
+    pub(crate) fn finish(&mut self, engine: &mut ReplicationEngine, id: ConnectionId, now: Now) {
         self.writer.flush(&mut |piece| add(&mut self.pieces, &mut self.remaining, piece));
+        engine.peers.transferred(id, self.remaining.min(COUNTED_BYTES) as u64, now);
     }
 }
 

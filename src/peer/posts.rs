@@ -53,6 +53,7 @@ pub(crate) fn receive(connection: &PeerConnection, payload: &[u8]) -> Result<(),
 /// Delivers the messages in a peer's frame to this node's subscribers.
 pub(crate) fn deliver(shared: &PeerContext, payload: &[u8]) -> Result<(), ConnectionError> {
     let posts = Post::read_all(payload).map_err(|malformed| InputFault::Malformed(malformed.0))?;
+    shared.node.activity.raise();
     shared.cluster.posts.received.fetch_add(posts.len() as u64, Relaxed);
     // No node sends its own Sentinel events to peers, so such a message is from a client.
     for post in posts.into_iter().filter(|post| !is_sentinel_event(post.channel)) {

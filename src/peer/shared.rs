@@ -1,6 +1,7 @@
 //! What the tasks of the peer thread share. The tasks run one at a time, and none holds a borrow or
 //! a lock across an `await`.
 
+use super::outlets::Outlets;
 use super::repeated_errors::RepeatedErrors;
 use super::tunnels::CarriedTunnels;
 use super::wire::ConnectionError;
@@ -55,10 +56,7 @@ pub(crate) struct PeerContext {
     unauthenticated: RefCell<RepeatedErrors>,
     /// Whether a long-running script kept the thread from the keys the last time.
     meets_script: Cell<bool>,
-    /// The time until which the ticker sleeps (monotonic ms).
-    pub(crate) planned_ms: Cell<MonoMs>,
-    /// Notified when the engine has to be ticked before `planned_ms`.
-    pub(crate) replanned: Notify,
+    pub(crate) outlets: Arc<Outlets>,
 }
 
 /// What the task of a connection waits for.
@@ -117,6 +115,8 @@ impl PeerContext {
         cluster: Arc<Cluster>,
         connector: InternalConnector,
     ) -> Rc<PeerContext> {
+        let outlets = Arc::new(Outlets::default());
+        cluster.sender.get_or_init(|| outlets.clone());
         Rc::new(PeerContext {
             node,
             connector,
@@ -130,8 +130,7 @@ impl PeerContext {
             repeated_errors: RefCell::default(),
             unauthenticated: RefCell::default(),
             meets_script: Cell::default(),
-            planned_ms: Cell::default(),
-            replanned: Notify::new(),
+            outlets,
         })
     }
 
@@ -165,10 +164,7 @@ impl PeerContext {
     pub(crate) fn engine<R>(&self, ask: impl FnOnce(&mut ReplicationEngine, Now) -> R) -> R {
         let mut engine = self.cluster.engine.lock();
         let answer = ask(&mut engine, self.cluster.now());
-        if engine.next_wake_ms() < self.planned_ms.get() {
-            self.planned_ms.set(MonoMs::ZERO);
-            self.replanned.notify_one();
-        }
+        self.outlets.replan(&engine);
         answer
     }
 
@@ -209,17 +205,12 @@ impl PeerContext {
         });
     }
 
-    /// Has the engine probe for the clients that wait, which costs less than a tick. Returns false
-    /// if a script is in the way.
-    pub(crate) fn probe(&self) -> bool {
+    /// Sends what clients wait for, because their own thread could not. Returns false if a script
+    /// is in the way.
+    pub(crate) fn send_awaited(&self) -> bool {
         let Some(beside) = self.block_scripts() else { return false };
-        self.planned_ms.set(MonoMs::ZERO);
-        let probed =
-            self.engine_with_keys(&beside, |engine, keyspace, now| engine.probe(keyspace, now));
-        drop(beside);
-        probed.into_iter().for_each(|peer| self.follow_up_with(peer));
-        self.cluster.notify_confirmed();
-        self.write_if_awaited();
+        self.outlets.set_planned(MonoMs::ZERO);
+        self.outlets.send((&self.node, &self.cluster), beside, self.cluster.engine.lock());
         true
     }
 
@@ -233,9 +224,9 @@ impl PeerContext {
                 .outgoing_ids()
                 .filter_map(|(node, _)| connections.get(&engine.connection_with_frames(node)?));
             waiting.for_each(|signals| signals.wake.notify_one());
+            write_if_awaited(&self.node, engine);
         });
         self.cluster.notify_confirmed();
-        self.write_if_awaited();
     }
 
     /// Like [`PeerContext::follow_up`], after a frame that affects only the peer that has sent it.
@@ -250,18 +241,6 @@ impl PeerContext {
         }
         self.cluster.notify_confirmed();
         if is_full && let Some(disk) = self.node.disk() {
-            disk.request_write();
-        }
-    }
-
-    /// Has the disk thread write its records if peers wait for them, or before too many accumulate.
-    fn write_if_awaited(&self) {
-        let Some(disk) = self.node.disk() else { return };
-        let is_awaited = {
-            let engine = self.cluster.engine.lock();
-            engine.wants_sync() || engine.logs.journal_bytes() >= JOURNAL_BYTES
-        };
-        if is_awaited {
             disk.request_write();
         }
     }
@@ -314,6 +293,15 @@ impl PeerContext {
     pub(crate) fn close_all(&self, reason: &str) {
         let connections: Vec<ConnectionId> = self.connections.borrow().keys().copied().collect();
         connections.into_iter().for_each(|connection| self.close(connection, reason.to_owned()));
+    }
+}
+
+/// Has the disk thread write its records if peers wait for them, or before too many accumulate.
+pub(crate) fn write_if_awaited(node: &Node, engine: &ReplicationEngine) {
+    if let Some(disk) = node.disk()
+        && (engine.wants_sync() || engine.logs.journal_bytes() >= JOURNAL_BYTES)
+    {
+        disk.request_write();
     }
 }
 
@@ -444,7 +432,7 @@ pub(crate) mod tests {
         node.set_disk(disk.clone());
         let shared = PeerContext::new(Arc::new(node), cluster, InternalConnector::new().0);
         let wakes_disk = || {
-            shared.write_if_awaited();
+            shared.engine(|engine, _| write_if_awaited(&shared.node, engine));
             disk.wait_until(Instant::now())
         };
         let sync = || {

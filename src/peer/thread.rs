@@ -18,9 +18,9 @@ use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
 use std::time::Duration;
 use tokio::net::TcpStream;
-use tokio::runtime::{self, Runtime};
+use tokio::runtime::{self, LocalOptions, LocalRuntime};
 use tokio::sync::Notify;
-use tokio::task::{JoinError, JoinSet, LocalSet, yield_now};
+use tokio::task::{JoinError, JoinSet, yield_now};
 use tokio::time::{Instant, timeout};
 
 /// How long the last frames have to leave, once the peers have confirmed all writes.
@@ -67,7 +67,13 @@ impl PeerThread {
                     return;
                 }
                 let shared = PeerContext::new(node, cluster, connector);
-                LocalSet::new().block_on(&runtime, PeerTasks::new(shared, listener).run(&stopped));
+                // As the runtime's main future, the loop would cost a system call for each wake-up.
+                let tasks = async move { PeerTasks::new(shared, listener).run(&stopped).await };
+                if let Err(error) = runtime.block_on(runtime.spawn_local(tasks))
+                    && let Ok(panic) = error.try_into_panic()
+                {
+                    std::panic::resume_unwind(panic);
+                }
             }
             Err(error) => {
                 let _ = started.send(Err(error));
@@ -98,8 +104,9 @@ impl PeerThread {
 }
 
 /// Creates the runtime of the thread, and the listeners in it.
-fn open(config: &Config) -> Result<(Runtime, PeerListener), PeerError> {
-    let runtime = runtime::Builder::new_current_thread().enable_all().build()?;
+fn open(config: &Config) -> Result<(LocalRuntime, PeerListener), PeerError> {
+    let runtime =
+        runtime::Builder::new_current_thread().enable_all().build_local(LocalOptions::default())?;
     let listener = {
         let _inside = runtime.enter();
         PeerListener::open(config)?

@@ -10,8 +10,8 @@ use super::shared::{PeerContext, SECRET_CHANGED};
 use headcount_base::MonoMs;
 use headcount_config::Config;
 use headcount_node::CachedConfig;
-use headcount_replication::{Dial, Place, PrimarySettings, Tunnel};
-use std::future::poll_fn;
+use headcount_replication::{Dial, Place, PrimarySettings, ReplicationEngine, Tunnel, Urgency};
+use headcount_store::WriteSignal;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Instant;
@@ -52,37 +52,52 @@ impl Ticker {
     /// Returns when the engine has something to do. The future may be dropped, and the method
     /// called again.
     pub(crate) async fn due(&self) {
-        let PeerContext { cluster, node, replanned, planned_ms, .. } = &*self.shared;
-        let reached = async |mono_ms| {
-            if cluster.now().mono_ms < mono_ms {
+        let PeerContext { cluster, node, outlets, .. } = &*self.shared;
+        let reached = async |mono_ms: MonoMs| {
+            if cluster.mono_ms() < mono_ms {
                 sleep_until(cluster.instant(mono_ms).into()).await;
             }
         };
+        let raised_after = async |mono_ms: MonoMs, signal: &WriteSignal| {
+            reached(mono_ms).await;
+            signal.raised().await;
+        };
+        let wake_ms = |engine: &ReplicationEngine| engine.next_wake_ms().min(self.directory_due_ms);
+        let is_due = || wake_ms(&cluster.engine.lock()) <= cluster.mono_ms();
         loop {
-            let (wake_ms, drain_ms) = {
+            let (planned_ms, [limit_ms, update_ms, count_ms]) = {
                 let engine = cluster.engine.lock();
-                (engine.next_wake_ms().min(self.directory_due_ms), engine.ticks.drain_ms())
+                outlets.set_planned(wake_ms(&engine));
+                (wake_ms(&engine), Urgency::ALL.map(|it| engine.ticks.drain_ms_for(it)))
             };
-            planned_ms.set(wake_ms);
             let written = async {
-                reached(drain_ms).await;
-                poll_fn(|context| node.keyspace.written.poll_raised(context)).await;
+                tokio::select! {
+                    biased;
+                    () = reached(count_ms) => {}
+                    () = raised_after(limit_ms, &cluster.limit_written) => {}
+                    () = raised_after(update_ms, &cluster.update_written) => {}
+                }
+                node.keyspace.written.raised().await;
             };
             tokio::select! {
                 biased;
                 () = cluster.wake.notified() => return,
                 () = written => return,
-                () = reached(wake_ms) => return,
-                () = cluster.probe_due.notified() => if !self.shared.probe() { return },
-                () = replanned.notified() => {}
+                // A probe that has been sent meanwhile may have postponed the tick.
+                () = reached(planned_ms) => if is_due() { return },
+                () = cluster.sending_due.notified() => if !self.shared.send_awaited() { return },
+                () = outlets.replanned.notified() => {}
             }
         }
     }
 
     /// Runs a tick, and returns the addresses to dial and the tunnels to open.
     pub(crate) fn tick(&mut self) -> (Vec<Dial>, Vec<Tunnel>) {
-        self.shared.planned_ms.set(MonoMs::ZERO);
-        self.shared.node.keyspace.written.lower();
+        let PeerContext { cluster, node, outlets, .. } = &*self.shared;
+        outlets.set_planned(MonoMs::ZERO);
+        cluster.limit_written.lower();
+        cluster.update_written.lower();
+        cluster.engine.lock().ticks.lower(&node.keyspace.written);
         self.follow_configuration();
         let shared = &self.shared;
         if let Some(disk) = shared.node.disk() {

@@ -70,7 +70,7 @@ pub use service::{
 pub use settings::{PageSize, PrimarySettings, ReplicationSettings};
 pub use status::{CounterReport, GarbageStatus, GroupStatus, Health, PeerStatus, Standoff, Status};
 pub use synced::{Lack, MissingNode, SyncedCall, SyncedCalls};
-pub use ticks::Ticks;
+pub use ticks::{Ticks, Urgency};
 pub use tombstones::{GcRecord, Loss, NotAdmitted};
 pub use wire::{
     BootId, CatchUp, ClientAddress, EncodedFrame, FrameError, FrameReader, FrameWriter, Greeting,

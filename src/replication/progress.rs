@@ -148,9 +148,13 @@ impl DrainProgress {
     }
 
     /// Records that the caller waits until peers have confirmed its writes. The next tick drains
-    /// them and asks the peers to confirm at once.
+    /// them and asks the peers to confirm at once, and so does `ReplicationEngine::ask_for_acks`.
     pub fn note_awaited(&self) {
         self.is_awaited.store(true, Ordering::SeqCst);
+    }
+
+    pub(super) fn is_awaited(&self) -> bool {
+        self.is_awaited.load(Ordering::SeqCst)
     }
 
     pub(super) fn take_awaited(&self) -> bool {
@@ -170,6 +174,13 @@ impl DrainProgress {
     /// Number of peers or regions that have the drain with this number.
     pub fn confirmed_by(&self, drain: u64, copies: Copies) -> usize {
         self.count(drain, copies, |peer| peer.has)
+    }
+
+    /// Number of peers that have the drain with this number, at least in memory. No count of
+    /// [`DrainProgress::confirmed_by`] or [`DrainProgress::kept_by`] for it or a later drain is
+    /// higher.
+    pub fn received_by(&self, drain: u64) -> usize {
+        self.peers.lock().iter().filter(|it| it.counts && it.has.max(it.keeps) >= drain).count()
     }
 
     /// Records that this node has dropped all that clients have written so far.

@@ -2,6 +2,7 @@
 //!
 //! The engine has no regular tick. It sleeps until a deadline, or until something happens. Events
 //! that come in quick succession share a tick, so that a busy node ticks once in `tick_ms`.
+//! Counts for which nobody waits share a tick for longer, because each batch wakes every node.
 //!
 //! Heartbeats and housekeeping are aligned with the wall clock. So the heartbeats of all
 //! peers arrive together, and wake an idle node once instead of once for each peer. The monotonic
@@ -11,6 +12,7 @@ use crate::caller::Now;
 use crate::service::Stalls;
 use crate::settings::ReplicationSettings;
 use headcount_base::MonoMs;
+use headcount_store::WriteSignal;
 use std::sync::Arc;
 
 /// Interval of housekeeping: collecting garbage, removing absent members, planning rounds, and
@@ -21,9 +23,31 @@ pub(crate) const HOUSEKEEPING_MS: u64 = 1_000;
 /// stall, with a heartbeat interval before and after it, does not make a peer seem silent.
 const LATE_MS: u64 = 400;
 
-/// Number of drains that a node may make without a pause after it has been idle. Writes at random
-/// times often come close together even if there are few.
-const DRAINS_AT_ONCE: u64 = 8;
+/// How soon peers have to get a write for which no client waits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Urgency {
+    /// The write takes from a limit, which nodes exceed by what they have not heard of.
+    Limit,
+    /// The write is no count, so a client of another node may be about to read or pop it.
+    Update,
+    Count,
+}
+
+impl Urgency {
+    /// All kinds of writes, the most urgent first.
+    pub const ALL: [Urgency; 3] = [Urgency::Limit, Urgency::Update, Urgency::Count];
+
+    /// The time between two drains of a busy node.
+    fn pause_ms(self, tick_ms: u64) -> u64 {
+        if self == Urgency::Count { 3 * tick_ms } else { tick_ms }
+    }
+
+    /// Number of drains that a node may make without a pause after it has been idle. Writes at
+    /// random times often come close together even if there are few.
+    fn drains_at_once(self) -> u64 {
+        if self == Urgency::Limit { 8 } else { 2 }
+    }
+}
 
 /// A tick that is at most this much ahead of an aligned time counts as being on it. The two clocks
 /// are rounded separately, and drift.
@@ -61,8 +85,14 @@ pub struct Ticks {
     due_ms: MonoMs,
     /// The earliest time of the next tick for an event that is not urgent.
     soon_ms: MonoMs,
-    /// The earliest time of the next tick for a local write.
-    drain_ms: MonoMs,
+    /// The earliest time of the next tick for a local write, by its [`Urgency`].
+    drains_ms: [MonoMs; 3],
+    /// Whether a peer waits for an acknowledgement, for which a tick is due at once.
+    pub(crate) has_ack_request: bool,
+    /// Whether the caller lowers `Keyspace::written` before each tick, and waits for it afterwards.
+    pub(crate) follows_write_signal: bool,
+    /// Whether that signal was raised before this tick. A probe may have drained those writes.
+    pub(crate) was_signalled: bool,
     /// Time of the last tick that came late.
     woke_ms: MonoMs,
     /// When the next housekeeping is due.
@@ -82,7 +112,10 @@ impl Ticks {
             planned_ms: now_ms,
             due_ms: now_ms,
             soon_ms: now_ms,
-            drain_ms: now_ms,
+            drains_ms: [now_ms; 3],
+            has_ack_request: false,
+            follows_write_signal: false,
+            was_signalled: false,
             woke_ms: now_ms,
             housekeeping_ms: now_ms + HOUSEKEEPING_MS,
             heartbeat: now,
@@ -120,10 +153,20 @@ impl Ticks {
         now.mono_ms.since(self.started_ms)
     }
 
-    /// Records that the current tick has found writes. On average such ticks are `tick_ms` apart.
+    /// Lowers the signal of local writes before a tick. A caller that does so has to make another
+    /// tick due when the signal is raised again, by [`Ticks::drain_ms_for`].
+    pub fn lower(&mut self, written: &WriteSignal) {
+        (self.follows_write_signal, self.was_signalled) = (true, written.is_raised());
+        written.lower();
+    }
+
+    /// Records that the current tick has found writes, which postpones the next such tick.
     pub(crate) fn pace_drain(&mut self, tick_ms: u64) {
-        let rested_ms = self.last_ms.saturating_sub(tick_ms * (DRAINS_AT_ONCE - 1));
-        self.drain_ms = self.drain_ms.clamp(rested_ms, self.last_ms) + tick_ms;
+        for (urgency, drain_ms) in Urgency::ALL.into_iter().zip(&mut self.drains_ms) {
+            let pause_ms = urgency.pause_ms(tick_ms);
+            let rested_ms = self.last_ms.saturating_sub(pause_ms * (urgency.drains_at_once() - 1));
+            *drain_ms = (*drain_ms).clamp(rested_ms, self.last_ms) + pause_ms;
+        }
     }
 
     /// Ends a tick. The next one is due at `deadline_ms`, or for a heartbeat or housekeeping.
@@ -135,6 +178,7 @@ impl Ticks {
         self.soon_ms = self.last_ms + settings.tick_ms;
         self.planned_ms = first_ms.max(self.soon_ms);
         (self.due_ms, self.is_housekeeping) = (self.planned_ms, false);
+        self.has_ack_request = false;
         self.stalls.expect_tick(self.due_ms, settings.lease_ms(), settings.node_timeout_ms);
     }
 
@@ -155,13 +199,22 @@ impl Ticks {
 
     /// When the next tick is due if nothing is written. `is_wanted` acts as [`Ticks::wake_soon`].
     pub(crate) fn due_ms(&self, is_wanted: bool) -> MonoMs {
-        if is_wanted { self.due_ms.min(self.soon_ms) } else { self.due_ms }
+        match (self.has_ack_request, is_wanted) {
+            (true, _) => self.last_ms,
+            (false, true) => self.due_ms.min(self.soon_ms),
+            (false, false) => self.due_ms,
+        }
     }
 
     /// Returns the monotonic time from which a local write makes a tick due. On an idle node that
     /// time is in the past. On a busy one, the writes until then share a batch.
+    pub fn drain_ms_for(&self, urgency: Urgency) -> MonoMs {
+        self.drains_ms[urgency as usize]
+    }
+
+    /// Like [`Ticks::drain_ms_for`], for a caller that does not know how urgent its writes are.
     pub fn drain_ms(&self) -> MonoMs {
-        self.drain_ms
+        self.drain_ms_for(Urgency::Limit)
     }
 
     /// When this node last resumed after a stall. Messages from its peers were still unread then.
@@ -214,9 +267,9 @@ mod tests {
     use headcount_base::UnixMs;
 
     /// Returns the pauses before the drains of a node on which something is always written.
-    fn pauses_ms(ticks: &mut Ticks, mut now_ms: MonoMs) -> Vec<u64> {
+    fn pauses_ms(ticks: &mut Ticks, urgency: Urgency, mut now_ms: MonoMs) -> Vec<u64> {
         let mut drain = || {
-            let pause_ms = ticks.drain_ms().since(now_ms);
+            let pause_ms = ticks.drain_ms_for(urgency).since(now_ms);
             now_ms += pause_ms;
             ticks.begin(Now::new(UnixMs::ZERO, now_ms));
             ticks.pace_drain(5);
@@ -244,9 +297,18 @@ mod tests {
         let mut ticks = Ticks::new(Now::new(UnixMs::ZERO, MonoMs::ZERO));
         for rested_ms in [1_000, 2_000] {
             assert_eq!(
-                pauses_ms(&mut ticks, MonoMs::new(rested_ms)),
+                pauses_ms(&mut ticks, Urgency::Limit, MonoMs::new(rested_ms)),
                 [0, 0, 0, 0, 0, 0, 0, 0, 5, 5]
             );
         }
+    }
+
+    #[test]
+    fn counts_pause_for_longer_and_hold_up_no_other_write() {
+        let mut ticks = Ticks::new(Now::new(UnixMs::ZERO, MonoMs::ZERO));
+        let pauses_ms = pauses_ms(&mut ticks, Urgency::Count, MonoMs::new(1_000));
+        assert_eq!(pauses_ms, [0, 0, 15, 15, 15, 15, 15, 15, 15, 15]);
+        assert!(ticks.drain_ms_for(Urgency::Limit) <= ticks.last_ms());
+        assert!(ticks.drain_ms_for(Urgency::Update) <= ticks.last_ms());
     }
 }

@@ -5,6 +5,7 @@
 #![warn(unreachable_pub)]
 
 mod acceptor;
+mod beat;
 mod connection;
 mod consensus;
 mod events;

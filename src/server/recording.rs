@@ -1,28 +1,32 @@
 //! The timer of events and history. It tells the recorder when it must not write, and runs it on a
 //! node without a `cluster-port`.
 
+use crate::beat::Beat;
 use headcount_base::MonoMs;
 use headcount_node::Node;
 use headcount_node::clock::{unix_ms, wall_ms};
 use headcount_replication::{EventRecorder, Now};
+use std::rc::Rc;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use tokio::time::{Interval, sleep};
+use tokio::time::sleep;
 
+/// Interval at which the node checks whether it may record events.
+const CHECK: Duration = Duration::from_millis(100);
 /// The shortest pause between two steps, and the longest wait for a script.
 const PAUSE: Duration = Duration::from_millis(2);
 /// Interval at which pending sums are written, which no drain does on a node without a disk.
 const SUMS_MS: u64 = 500;
 
-/// Runs at each of the `ticks`, and sooner if the recorder has work.
-pub(crate) async fn record(node: Arc<Node>, mut ticks: Interval) {
+/// Runs at each [`CHECK`], and sooner if the recorder has work.
+pub(crate) async fn record(node: Arc<Node>, beat: Rc<Beat>) {
     let (keyspace, started) = (&node.keyspace, Instant::now());
     let mono_ms = || MonoMs::new(u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX));
     let (mut recorder, mut sums_ms) = (EventRecorder::default(), MonoMs::ZERO);
     loop {
         match recorder.due_ms().map(|due_ms| due_ms.since(mono_ms())) {
             Some(left_ms) => sleep(Duration::from_millis(left_ms).max(PAUSE)).await,
-            None => _ = ticks.tick().await,
+            None => beat.pause(CHECK).await,
         }
         if recorder.is_idle(keyspace) || node.is_loading() {
             continue;

@@ -1,5 +1,7 @@
-//! Periodic tasks of the server: expiry, eviction, statistics, and idle clients.
+//! Periodic tasks of the server: expiry, eviction, statistics, and idle clients. On a node that
+//! rests, none of them runs more than once a second (see `beat`).
 
+use crate::beat::{Beat, RESTING};
 use headcount_command::blocking;
 use headcount_command::request::permission::catalog;
 use headcount_command::script::look_at_functions;
@@ -8,13 +10,12 @@ use headcount_node::clock::unix_ms;
 use headcount_node::{ClientHandle, Node};
 use headcount_store::{MemoryUse, Room};
 use std::future::poll_fn;
+use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use tokio::task::JoinSet;
-use tokio::time::{
-    Instant, Interval, MissedTickBehavior, interval, interval_at, sleep, sleep_until,
-};
+use tokio::time::{Instant, interval, sleep};
 
 /// Number of entries that the expiry cycle checks between two readings of the clock.
 const STEP_ENTRIES: usize = 1000;
@@ -26,8 +27,6 @@ const GARBAGE: Duration = Duration::from_millis(100);
 const SERVING: Duration = Duration::from_millis(10);
 /// Interval at which a node with Sentinel clients checks which node is the primary.
 const PRIMARY_CHECK: Duration = Duration::from_millis(100);
-/// Interval at which the node checks whether it may record events.
-const RECORDING: Duration = Duration::from_millis(100);
 /// Interval at which idle clients are closed.
 const IDLE_CHECK: Duration = Duration::from_secs(1);
 /// Interval at which the node looks for problems.
@@ -36,49 +35,49 @@ const HEALTH_CHECK: Duration = Duration::from_secs(1);
 /// Interval at which the dates of TLS certificates are checked.
 const CERTIFICATE_CHECK: Duration = Duration::from_secs(86_400);
 
-/// The moment from which all timers count their periods, so that they share their wake-ups.
-#[derive(Clone, Copy)]
-struct Beat(Instant);
-
-impl Beat {
-    fn every(self, period: Duration) -> Interval {
-        let mut ticks = interval_at(self.0, period);
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
-        ticks
-    }
-
-    /// The end of the period in which `now` lies.
-    fn next(self, period: Duration, now: Instant) -> Instant {
-        let into_ns = (now - self.0).as_nanos() % period.as_nanos().max(1);
-        now + period - Duration::from_nanos(u64::try_from(into_ns).unwrap_or(0))
-    }
-}
-
 /// Starts all timers in the current `LocalSet`. None of them ends by itself.
 pub(crate) fn start(node: &Arc<Node>) -> JoinSet<()> {
-    let (mut timers, beat) = (JoinSet::new(), Beat(Instant::now()));
-    timers.spawn_local(expire(node.clone(), beat));
-    timers.spawn_local(free_garbage(node.clone(), beat));
+    let (mut timers, beat) = (JoinSet::new(), Rc::new(Beat::new()));
+    timers.spawn_local(follow_activity(node.clone(), beat.clone()));
+    timers.spawn_local(expire(node.clone(), beat.clone()));
+    timers.spawn_local(free_garbage(node.clone(), beat.clone()));
     timers.spawn_local(serve_waiting(node.clone()));
-    timers.spawn_local(sample(node.clone(), beat));
-    timers.spawn_local(follow_cluster(node.clone(), beat));
-    timers.spawn_local(crate::recording::record(node.clone(), beat.every(RECORDING)));
-    timers.spawn_local(close_idle(node.clone(), beat));
+    timers.spawn_local(sample(node.clone(), beat.clone()));
+    timers.spawn_local(follow_cluster(node.clone(), beat.clone()));
+    timers.spawn_local(crate::recording::record(node.clone(), beat.clone()));
+    timers.spawn_local(close_idle(node.clone(), beat.clone()));
     timers.spawn_local(watch_certificates(node.clone()));
     timers.spawn_local(check_health(node.clone(), beat));
     timers
 }
 
+/// Lets the timers rest while the node has no requests, no data from peers, and no other work.
+async fn follow_activity(node: Arc<Node>, beat: Rc<Beat>) {
+    let keyspace = &node.keyspace;
+    let expires_soon =
+        |at_ms: u64| Duration::from_millis(at_ms.saturating_sub(unix_ms())) < 2 * RESTING;
+    let has_work = || {
+        keyspace.expirer().next_expiry_ms().is_some_and(expires_soon)
+            || keyspace.locks.runs_script()
+            || keyspace.is_flushing()
+            || keyspace.deferred_frees.waiting() > 0
+            || keyspace.recording.rules().is_some()
+            || node.is_loading()
+            || node.is_out_of_memory()
+            || node.sentinel.is_in_use()
+    };
+    beat.follow(&node.activity, has_work).await;
+}
+
 /// Looks for problems, on a thread that no client waits for.
-async fn check_health(node: Arc<Node>, beat: Beat) {
-    let mut ticks = beat.every(HEALTH_CHECK);
+async fn check_health(node: Arc<Node>, beat: Rc<Beat>) {
     loop {
-        ticks.tick().await;
         let node = node.clone();
         let check = move || node.health.check(&node, catalog());
         if let Err(error) = tokio::task::spawn_blocking(check).await {
             tracing::error!("The check for problems has failed. This is a bug: {error}");
         }
+        beat.pause(HEALTH_CHECK).await;
     }
 }
 
@@ -94,7 +93,7 @@ async fn watch_certificates(node: Arc<Node>) {
 /// Removes expired keys, and evicts keys while memory exceeds `maxmemory`. This runs `hz` times a
 /// second, and takes at most the part of the time that `active-expire-effort` allows. As in Redis,
 /// that is a quarter, and 2 % more for each step.
-async fn expire(node: Arc<Node>, beat: Beat) {
+async fn expire(node: Arc<Node>, beat: Rc<Beat>) {
     loop {
         let config = node.config();
         let period = Duration::from_secs(1) / config.background.hz.max(1);
@@ -112,7 +111,7 @@ async fn expire(node: Arc<Node>, beat: Beat) {
             note_if_slow(&node, &config, "eviction-cycle", begun);
         }
         node.tracking.broadcast_overdue();
-        sleep_until(beat.next(period, begun)).await;
+        beat.pause_from(begun, period).await;
     }
 }
 
@@ -160,10 +159,9 @@ async fn serve_waiting(node: Arc<Node>) {
 /// Frees memory that UNLINK and FLUSHALL ASYNC have left, on a thread that no client waits for.
 /// Also removes watches that could not be removed when their client disconnected, because a script
 /// held the shard.
-async fn free_garbage(node: Arc<Node>, beat: Beat) {
-    let mut ticks = beat.every(GARBAGE);
+async fn free_garbage(node: Arc<Node>, beat: Rc<Beat>) {
     loop {
-        ticks.tick().await;
+        beat.pause(GARBAGE).await;
         node.keyspace.watchers().remove_stale_watchers();
         if node.keyspace.deferred_frees.waiting() > 0 {
             let node = node.clone();
@@ -178,10 +176,8 @@ async fn free_garbage(node: Arc<Node>, beat: Beat) {
 
 /// Samples the rates that INFO reports, measures the memory of all clients, and tells the store
 /// how much of `maxmemory` is left.
-async fn sample(node: Arc<Node>, beat: Beat) {
-    let mut ticks = beat.every(SAMPLE);
+async fn sample(node: Arc<Node>, beat: Rc<Beat>) {
     loop {
-        ticks.tick().await;
         node.stats.sample(unix_ms());
         node.log_limits.report();
         node.scripts.running.check_time_limit();
@@ -200,25 +196,25 @@ async fn sample(node: Arc<Node>, beat: Beat) {
         let memory = MemoryUse { used_bytes: counted_bytes, max_bytes: limit_bytes };
         node.keyspace.memory.set((limit_bytes > 0).then_some(memory));
         node.timer_stats.record_memory_excess(over, std::time::Instant::now());
+        beat.pause(SAMPLE).await;
     }
 }
 
 /// Tells Sentinel clients when the primary has changed, and closes the idle clients of users that
 /// another node has deleted.
-async fn follow_cluster(node: Arc<Node>, beat: Beat) {
-    let (mut ticks, mut noticed) = (beat.every(PRIMARY_CHECK), [None; 2]);
+async fn follow_cluster(node: Arc<Node>, beat: Rc<Beat>) {
+    let mut noticed = [None; 2];
     loop {
-        ticks.tick().await;
         headcount_command::announce_primary(&node, &mut noticed);
         headcount_command::shared_users::follow(&node);
+        beat.pause(PRIMARY_CHECK).await;
     }
 }
 
 /// Closes clients that have been idle for longer than `timeout`.
-async fn close_idle(node: Arc<Node>, beat: Beat) {
-    let mut ticks = beat.every(IDLE_CHECK);
+async fn close_idle(node: Arc<Node>, beat: Rc<Beat>) {
     loop {
-        ticks.tick().await;
+        beat.pause(IDLE_CHECK).await;
         let timeout_s = node.config().timeout_s;
         if timeout_s != 0 && !node.are_timers_paused.load(Relaxed) {
             close_idle_for(&node, u64::from(timeout_s) * 1000);
@@ -253,14 +249,6 @@ mod tests {
     use super::*;
     use headcount_node::NewClient;
     use headcount_node::clients::flag;
-
-    #[test]
-    fn a_late_cycle_does_not_shift_the_next_one() {
-        let (beat, ms) = (Beat(Instant::now()), Duration::from_millis);
-        for (begun_ms, next_ms) in [(0, 100), (101, 200), (299, 300)] {
-            assert_eq!(beat.next(ms(100), beat.0 + ms(begun_ms)), beat.0 + ms(next_ms));
-        }
-    }
 
     #[test]
     fn only_who_could_speak_is_idle() {

@@ -150,9 +150,9 @@ impl WorkerState {
                 stopping_since,
             }
         });
-        if let Some(cluster) = shared.node.cluster.clone() {
+        if shared.node.cluster.is_some() {
             let shared = shared.clone();
-            tokio::task::spawn_local(async move { shared.outcomes.run(&cluster).await });
+            tokio::task::spawn_local(async move { shared.outcomes.run(&shared.node).await });
         }
         shared
     }

@@ -40,7 +40,7 @@ pub use table::{
     Digests, Expirer, Increment, Keyspace, KeyspaceStats, ListedKey, Lookahead, MERGING_MS,
     MINUTE_MS, MemoryUse, POP_RECORD_MS, PURGE_STEP, PopSource, PoppedElement, RECORD_HEAD_BYTES,
     RecordingMemory, RecordingStatus, ServedTenure, SlotDropper, SlotSet, TokenRecord, TokenState,
-    TokenUsage, Tokens, Watchers, use_few_shards,
+    TokenUsage, Tokens, Watchers, WriteSignal, use_few_shards,
 };
 pub use watchers::{
     BlockedConsumer, BlockedOperation, BlockedRead, Observer, Requester, ScoreEnd, Served,

@@ -246,6 +246,9 @@ impl Batch<'_, '_> {
         out.truncate(end);
         if let Some(progress) = self.node.progress().filter(|_| has_written) {
             session.drains.wrote = progress.ticket();
+            for (_, request) in group.iter().take(done).filter(|_| node.cluster.is_some()) {
+                self.note_if_urgent(request.entry.command, session);
+            }
         }
         self.serve_waiting();
         done

@@ -94,6 +94,7 @@ impl<'b, 'c> Batch<'b, 'c> {
         if let Some(cluster) = &node.cluster {
             node.keyspace.extend_stamp_limit(now_ms, || cluster.now().mono_ms.get());
         }
+        node.activity.raise();
         let (arrived_ms, stopwatch) = (OnceCell::new(), Stopwatch::start());
         Batch { node, thread_stats, config, now_ms, arrived_ms, stopwatch, last: None }
     }
@@ -326,6 +327,7 @@ impl<'b, 'c> Batch<'b, 'c> {
         {
             session.drains.wrote = progress.ticket();
         }
+        self.note_if_urgent(entry.command, session);
         // DEBUG SLEEP sleeps after the command here, but Redis counts the time as the command's.
         if let After::SleepMs(ms) = session.after {
             self.stopwatch.add(Duration::from_millis(ms));

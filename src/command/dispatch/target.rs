@@ -7,7 +7,7 @@ use crate::session::Counts;
 use headcount_base::MonoMs;
 use headcount_node::Cluster;
 use headcount_replication::forwarding::{Class, RoutingFacts, Target};
-use headcount_replication::{Owner, Owners, PrimaryRoute};
+use headcount_replication::{Owner, Owners, PrimaryRoute, Urgency};
 
 pub(super) const NO_REPLICAS: &str = "NOREPLICAS Not enough good replicas to write.";
 pub(super) const NO_QUORUM: &str = "NOQUORUM this command needs a majority of the group that has the keys; \
@@ -53,6 +53,20 @@ impl Batch<'_, '_> {
             _ => {}
         }
         target
+    }
+
+    /// Tells the peers' thread that a command has run whose writes must not wait as counts do.
+    #[inline]
+    pub(super) fn note_if_urgent(&self, command: &Command, session: &Session) {
+        let Some(cluster) = &self.node.cluster else { return };
+        // The primary's updates leave with their probe, and a script is noted when it has ended.
+        let is_covered =
+            || session.drains.as_primary.get().is_some() || session.execution.in_script;
+        match command.urgency() {
+            Some(Urgency::Limit) => cluster.limit_written.raise(),
+            Some(Urgency::Update) if !is_covered() => cluster.update_written.raise(),
+            _ => {}
+        }
     }
 
     fn route_by_role(

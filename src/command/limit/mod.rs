@@ -17,7 +17,7 @@ const BASE: Command =
 pub(crate) const ROWS: &[Command] = &[
     Command {
         name: "limit",
-        class: ClassRule::COUNT,
+        class: ClassRule::LIMIT,
         arity: -4,
         flags: WRITE.or(Flags::FAST),
         keys: &[KeySpec::first(&["RW", "access", "update"])],
@@ -31,7 +31,7 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "mlimit",
-        class: ClassRule::COUNT,
+        class: ClassRule::LIMIT,
         arity: -6,
         flags: WRITE.or(Flags::FAST).or(Flags::MOVABLEKEYS),
         keys: &[KeySpec {
@@ -48,7 +48,7 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "cl.throttle",
-        class: ClassRule::COUNT,
+        class: ClassRule::LIMIT,
         arity: -5,
         flags: WRITE.or(Flags::FAST),
         keys: &[KeySpec::first(&["RW", "access", "update"])],

@@ -231,7 +231,7 @@ pub(crate) const ROWS: &[Command] = &[
     },
     Command {
         name: "increx",
-        class: ClassRule::COUNT.unless(|it, _| decision_if_any(it.from(2), &["lbound", "ubound"])),
+        class: ClassRule::LIMIT.unless(|it, _| decision_if_any(it.from(2), &["lbound", "ubound"])),
         arity: -2,
         flags: Flags::WRITE.or(Flags::DENYOOM).or(Flags::FAST),
         keys: READS_AND_UPDATES,

@@ -5,6 +5,7 @@ use super::{Command, Flags};
 use crate::Args;
 use crate::shared::time_unit::TimeOption;
 use headcount_base::number::parse_i64;
+use headcount_replication::Urgency;
 pub(crate) use headcount_replication::forwarding::Class;
 
 /// Returns the class of a request at a Unix time in milliseconds, if its options change the class.
@@ -19,13 +20,16 @@ pub(crate) struct ClassRule {
     /// Whether a request of the usual class may run again if its reply was lost (D6).
     is_repeatable: bool,
     by_options: Option<ByOptions>,
+    urgency: Urgency,
 }
 
 impl ClassRule {
     pub(crate) const BY_FLAGS: ClassRule =
-        ClassRule { usual: None, is_repeatable: false, by_options: None };
+        ClassRule { usual: None, is_repeatable: false, by_options: None, urgency: Urgency::Update };
     /// A count that must not run twice, like INCR. A second SADD could bring a popped job back.
     pub(crate) const COUNT: ClassRule = ClassRule::of(Class::Count, false);
+    /// A count that may be refused because of earlier ones, like LIMIT.
+    pub(crate) const LIMIT: ClassRule = ClassRule { urgency: Urgency::Limit, ..ClassRule::COUNT };
     /// A count that may run twice, like SADDEX.
     pub(crate) const HEARTBEAT: ClassRule = ClassRule::of(Class::Count, true);
     /// An update that may run twice, like SET.
@@ -38,7 +42,8 @@ impl ClassRule {
     pub(crate) const DECISION: ClassRule = ClassRule::of(Class::Decision, false);
 
     const fn of(usual: Class, is_repeatable: bool) -> ClassRule {
-        ClassRule { usual: Some(usual), is_repeatable, by_options: None }
+        let urgency = if matches!(usual, Class::Count) { Urgency::Count } else { Urgency::Update };
+        ClassRule { usual: Some(usual), is_repeatable, by_options: None, urgency }
     }
 
     /// Lets the options of a request change its class.
@@ -53,6 +58,13 @@ impl Command {
     pub(crate) fn usual_class(&self) -> Class {
         let by_flags = if self.flags.has(Flags::READONLY) { Class::Read } else { Class::Decision };
         self.class.usual.unwrap_or(by_flags)
+    }
+
+    /// How soon peers have to get what the command writes, if it may write.
+    #[inline]
+    pub(crate) fn urgency(&self) -> Option<Urgency> {
+        let may_write = self.flags.has(Flags::WRITE) || self.flags.has(Flags::MAY_WRITE);
+        may_write.then_some(self.class.urgency)
     }
 
     /// Whether the class of a request depends on its options.

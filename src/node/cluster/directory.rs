@@ -9,8 +9,9 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-/// Shortest time between two regular updates.
-const UPDATE_MS: u64 = 20;
+/// Regular updates are a millisecond apart for each member, but no longer than this. The cost of an
+/// update grows with the members, and one that is put off costs a tick of its own.
+const UPDATE_MS_MAX: u64 = 20;
 /// How long a node that is lost counts as offline, because it may just be reconnecting.
 const RECOVERY_MS: u64 = 1_000;
 
@@ -158,7 +159,8 @@ impl PeerDirectory {
         if !self.is_needed(engine) {
             return MonoMs::NEVER;
         }
-        let stale_ms = MonoMs::new(self.updated_ms.load(Relaxed)) + UPDATE_MS;
+        let pause_ms = UPDATE_MS_MAX.min(engine.peers.count() as u64);
+        let stale_ms = MonoMs::new(self.updated_ms.load(Relaxed)) + pause_ms;
         if now.mono_ms < stale_ms {
             return stale_ms;
         }

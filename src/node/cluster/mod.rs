@@ -13,7 +13,9 @@ pub(crate) mod sentinel;
 pub(crate) mod synced;
 
 use crate::clock::{checked_ms, system_ms};
+use confirmed::AwaitingCopies;
 use cross_slot::CrossSlotCommands;
+use crossbeam::utils::CachePadded;
 use directory::PeerDirectory;
 use headcount_base::{MonoMs, NodeId};
 use headcount_replication::forwarding::Class;
@@ -21,14 +23,15 @@ use headcount_replication::{
     DrainProgress, GcRecord, HandingOver, HealthReport, Now, PrimaryRole, PrimaryRoute, Readiness,
     ReplicationEngine, SlotTable, Stalls, Status, SyncedCalls,
 };
-use headcount_store::{Keyspace, SlotSet};
+use headcount_store::{Keyspace, SlotSet, WriteSignal};
 use meetings::Meetings;
+use outcomes::DirectSender;
 use parking_lot::Mutex;
 use posts::Posts;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 use tokio::sync::Notify;
 
@@ -75,8 +78,15 @@ pub struct Cluster {
     decided: (Notify, AtomicU64),
     /// Notified when another thread has given the engine something to do, so that a tick is due.
     pub wake: Notify,
-    /// Notified when so many clients wait for a majority that a probe is due.
-    pub probe_due: Notify,
+    /// Raised after writes of these kinds, which wait less than counts do to share a batch.
+    pub limit_written: CachePadded<WriteSignal>,
+    pub update_written: CachePadded<WriteSignal>,
+    /// Sends what clients wait for, on their own thread. The peers' thread sets it.
+    pub sender: OnceLock<Arc<dyn DirectSender>>,
+    /// Notified when the `sender` could not do that, so that the peers' thread has to.
+    pub sending_due: Notify,
+    /// The clients that wait in WAIT or WAITAOF.
+    awaiting_copies: AwaitingCopies,
     /// Published messages on their way to subscribers on other nodes.
     pub posts: Posts,
     /// Clients that wait for the result of CLUSTER MEET.
@@ -109,7 +119,11 @@ impl Cluster {
             confirmed: Notify::new(),
             decided: Default::default(),
             wake: Notify::new(),
-            probe_due: Notify::new(),
+            limit_written: CachePadded::default(),
+            update_written: CachePadded::default(),
+            sender: OnceLock::new(),
+            sending_due: Notify::new(),
+            awaiting_copies: AwaitingCopies::default(),
             posts: Posts::default(),
             meetings: Meetings::default(),
             refusals: Mutex::default(),
@@ -277,9 +291,10 @@ impl Cluster {
         self.primary.route(class, 0, self.mono_ms())
     }
 
-    /// Wakes the clients that wait for peers. The peers' thread calls this.
+    /// Wakes the clients that wait for peers. The caller has just called the engine.
     pub fn notify_confirmed(&self) {
         self.confirmed.notify_waiters();
+        self.awaiting_copies.wake_if_reached(&self.progress);
         let decided = self.primary.progress();
         if self.decided.1.swap(decided, Relaxed) != decided {
             self.decided.0.notify_waiters();

@@ -1,20 +1,51 @@
-//! Wakes the clients that wait until a probe of the primary is confirmed.
+//! Connects the clients of a serving thread that wait for peers with the replication engine.
 
 use super::Cluster;
+use crate::Node;
 use headcount_replication::QuorumOutcome;
 use headcount_replication::forwarding::Class;
 use tokio::sync::Notify;
 
-/// Wakes the waiting clients of one thread. The peers' thread would need a system call for each.
+/// Sends probes and requests for acknowledgements without waking the peers' thread.
+pub trait DirectSender: Send + Sync {
+    /// Sends what clients wait for. Returns false, and does nothing, if that would have to wait for
+    /// a script or for the engine. The caller holds no lock.
+    fn try_send(&self, node: &Node, cluster: &Cluster) -> bool;
+}
+
+/// Asks the peers on behalf of the waiting clients of one thread, and wakes these clients. The
+/// peers' thread would need a system call for each.
 #[derive(Default)]
 pub struct OutcomeRelay {
+    /// Notified when something has to be sent. The clients that are ready run first, and share it.
+    sending: Notify,
     wanted: Notify,
     decided: Notify,
 }
 
 impl OutcomeRelay {
-    /// Has to run on the clients' thread, and never returns.
-    pub async fn run(&self, cluster: &Cluster) {
+    /// Has to run on the clients' thread. In a cluster, it never returns.
+    pub async fn run(&self, node: &Node) {
+        let Some(cluster) = &node.cluster else { return };
+        tokio::join!(self.send(node, cluster), self.relay(cluster));
+    }
+
+    /// Sends all writes so far, and asks the peers to confirm them at once.
+    pub fn await_peers(&self, cluster: &Cluster) {
+        cluster.progress.note_awaited();
+        self.sending.notify_one();
+    }
+
+    async fn send(&self, node: &Node, cluster: &Cluster) {
+        loop {
+            self.sending.notified().await;
+            if !cluster.sender.get().is_some_and(|sender| sender.try_send(node, cluster)) {
+                cluster.sending_due.notify_one();
+            }
+        }
+    }
+
+    async fn relay(&self, cluster: &Cluster) {
         let (role, mut relayed) = (&cluster.primary, 0);
         loop {
             self.wanted.notified().await;
@@ -34,12 +65,14 @@ impl OutcomeRelay {
     /// is unknown as soon as this node stops waiting for a primary (D6).
     pub async fn since(&self, cluster: &Cluster, first: u64, class: Class) -> QuorumOutcome {
         let tickets = first..=cluster.progress.ticket();
-        if cluster.primary.confirmations.request() {
-            cluster.probe_due.notify_one();
+        let confirmations = &cluster.primary.confirmations;
+        // The thread that has asked for the probe first may be busy with a long command.
+        if confirmations.request() || confirmations.is_probe_wanted() {
+            self.sending.notify_one();
         }
         loop {
             let decided = self.decided.notified();
-            if let Some(outcome) = cluster.primary.confirmations.outcome(&tickets) {
+            if let Some(outcome) = confirmations.outcome(&tickets) {
                 return outcome;
             }
             if class != Class::Decision && cluster.primary.is_unserved() {

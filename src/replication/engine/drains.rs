@@ -1,8 +1,9 @@
 //! Turns this node's writes into batches.
 //!
 //! Both the peer thread and the disk thread drain the store. Otherwise a client that waits for the
-//! disk would also wait for the peer thread, which may be busy with a large merge. On a node
-//! without peers, the disk thread also ticks the engine.
+//! disk would also wait for the peer thread, which may be busy with a large merge. A serving thread
+//! drains for its clients that wait for peers. On a node without peers, the disk thread also ticks
+//! the engine.
 
 use super::ReplicationEngine;
 use crate::absence::window_bytes;
@@ -67,6 +68,44 @@ impl ReplicationEngine {
         }
     }
 
+    /// Asks the peers for the confirmations that clients wait for, which costs less than a tick.
+    /// Returns whether any client has begun to wait, so that the caller has to send the frames for
+    /// all peers. No script may run.
+    pub fn ask_for_acks(&mut self, keyspace: &Keyspace, now: Now) -> bool {
+        if !self.logs.progress.is_awaited() {
+            return false;
+        }
+        self.drain_for_waiters(keyspace, now);
+        // A drain that has found nothing is confirmed with the last batch.
+        self.logs.publish_confirmed(self.membership.cluster(&self.peers));
+        // Under back-pressure nothing was drained.
+        if self.logs.progress.is_awaited() {
+            self.ticks.wake_soon();
+        }
+        true
+    }
+
+    /// Drains the store, and asks the peers for the confirmations that clients wait for.
+    fn drain_for_waiters(&mut self, keyspace: &Keyspace, now: Now) {
+        // The flags are taken before the drain. A client that sets one later may have written after
+        // the drain, so its flag has to stay for the next call.
+        let can_drain = !self.logs.is_under_back_pressure();
+        let are_disks_awaited = can_drain && self.logs.progress.take_disks_awaited();
+        let is_awaited = can_drain && self.logs.progress.take_awaited();
+        self.flush(keyspace, DrainExtent::Whole, now);
+        if is_awaited && self.leadership.own_service() == Service::Ending {
+            // Other groups would otherwise find a gap at the end of this node's batch log.
+            self.logs.outbound.request_all_acks();
+        } else if is_awaited {
+            self.logs.outbound.request_acks();
+        }
+        for (node, peer) in self.peers.iter_mut().filter(|_| are_disks_awaited) {
+            if self.membership.view().is_in_my_group(*node) {
+                peer.send_after(self.logs.last_batch(), Packet::DiskRequest(()).to_frame());
+            }
+        }
+    }
+
     /// Drains this tick's writes, and asks the peers for the confirmations that clients wait for.
     /// Then continues with the received frames and anti-entropy rounds that were put off.
     pub(super) fn exchange_batches(&mut self, keyspace: &Keyspace, now: Now) {
@@ -82,18 +121,7 @@ impl ReplicationEngine {
         self.garbage.give_up_fences_for_backup(now);
         self.garbage.continue_flush(keyspace, facts!(self), now);
 
-        // The flags are taken before the drain. A client that sets one later may have written after
-        // the drain, so its flag has to stay for the next tick.
-        let can_drain = !self.logs.is_under_back_pressure();
-        let are_disks_awaited = can_drain && self.logs.progress.take_disks_awaited();
-        let is_awaited = can_drain && self.logs.progress.take_awaited();
-        self.flush(keyspace, DrainExtent::Whole, now);
-        if is_awaited && self.leadership.own_service() == Service::Ending {
-            // Other groups would otherwise find a gap at the end of this node's batch log.
-            self.logs.outbound.request_all_acks();
-        } else if is_awaited {
-            self.logs.outbound.request_acks();
-        }
+        self.drain_for_waiters(keyspace, now);
         if self.logs.outbound.batch_log().is_freeing() {
             let cluster = self.membership.cluster(&self.peers);
             self.logs.trim(cluster, self.garbage.fenced_off(), keyspace, now);
@@ -103,9 +131,6 @@ impl ReplicationEngine {
         let last = self.logs.last_sendable(self.membership.identity()).min(batch_log.last());
         for (node, peer) in self.peers.iter_mut() {
             let is_in_my_group = self.membership.view().is_in_my_group(*node);
-            if are_disks_awaited && is_in_my_group {
-                peer.send_after(batch_log.last(), Packet::DiskRequest(()).to_frame());
-            }
             // If a peer's backlog would take long to send and an anti-entropy round costs much
             // less, the backlog is skipped. The peer then notices the gap, and runs a round.
             let is_cheaper = |first| {

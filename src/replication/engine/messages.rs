@@ -131,10 +131,12 @@ impl ReplicationEngine {
             Packet::Ties(ties) => self.peers.note_ties(node, ties, &self.logs.versions),
             Packet::SlotMap(slot_map) => self.learn_slot_map(keyspace, &slot_map),
             Packet::AckRequest(()) => {
-                // A peer of another group needs a version report only during a step of a move.
-                let needs_report = is_in_my_group || self.moves.is_in_step();
+                // A peer of another group needs a version report only during a step of a move. A
+                // node with a disk reports to its own region as soon as more is durable.
+                let may_lack_report = !self.membership.settings().survives || peer.is_far();
+                let needs_report = is_in_my_group && may_lack_report || self.moves.is_in_step();
                 peer.note_ack_request(|log| self.logs.versions.delivered(log), needs_report);
-                self.ticks.wake_now(now);
+                self.ticks.has_ack_request = true;
             }
             Packet::DiskRequest(()) => {
                 match self.leadership.awaits_confirmation_to_leave(node, facts!(self)) {

@@ -11,7 +11,7 @@
 //! | `tick`, `moves`, `recording`, `reports` | all that time makes due | the peer thread |
 //! | `connections` | handshakes, and the frames to send | the peer thread |
 //! | `incoming`, `messages`, `rounds` | what peers send, and the answers | the peer thread |
-//! | `drains` | this node's writes, as batches | the peer thread and the disk thread |
+//! | `drains` | this node's writes, as batches | the peer, disk and serving threads |
 //! | `disk` | record groups, snapshots, and the start from stored data | the disk thread |
 //! | `commands`, `status` | CLUSTER, DUMP and INFO | commands |
 //!

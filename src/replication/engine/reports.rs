@@ -7,8 +7,31 @@ use crate::peers::{PeerState, UrgentFacts};
 use crate::wire::message::{TrailingField, VersionReport};
 use crate::wire::{ReportFrames, VersionVector, vector};
 use headcount_base::{NodeId, assert_rule};
+use headcount_store::{DrainExtent, Keyspace};
+use smallvec::SmallVec;
 
 impl ReplicationEngine {
+    /// Sends the acknowledgements that peers have asked for, in place of the tick that their
+    /// requests have made due. Returns whether there were any, so that the caller has to send the
+    /// frames for all peers. No script may run.
+    pub fn answer_ack_requests(&mut self, keyspace: &Keyspace, now: Now) -> bool {
+        if !self.ticks.has_ack_request {
+            return false;
+        }
+        // An acknowledgement also says up to which batch its sender has written.
+        self.flush(keyspace, DrainExtent::Whole, now);
+        let due = self.peers.iter().filter(|(_, it)| it.is_ack_due(now));
+        for node in SmallVec::<NodeId, 4>::from_iter(due.map(|(node, _)| *node)) {
+            self.send_ack(node, None, now);
+        }
+        // An acknowledgement stays due while an earlier one is queued.
+        self.ticks.has_ack_request = self.peers.values().any(|peer| peer.is_ack_due(now));
+        if self.peers.values().any(|peer| peer.is_report_due(now)) {
+            self.ticks.wake_soon();
+        }
+        true
+    }
+
     /// Sends the heartbeats, acknowledgements and version reports that are due.
     pub(super) fn send_acks(&mut self, now: Now) {
         self.logs.close_batch(self.membership.cluster(&self.peers));

@@ -60,7 +60,8 @@ impl ReplicationEngine {
         }
         self.peers.begin_tick(settings, self.ticks.woke_ms());
         self.peers.follow_place(&self.leadership.notices.latest().place);
-        if keyspace.has_dirty() || self.logs.outbound.open_batch().is_some() {
+        let has_writes = keyspace.has_dirty() || self.logs.outbound.open_batch().is_some();
+        if has_writes || self.ticks.was_signalled {
             self.ticks.pace_drain(settings.tick_ms);
         }
         if extent == DrainExtent::Whole {
@@ -309,6 +310,8 @@ impl ReplicationEngine {
         self.logs.publish_confirmed(self.membership.cluster(&self.peers));
         self.garbage.publish_members(self.catching_up.survivors(facts!(self)), facts!(self));
 
+        // The caller decides how long the writes wait that clients have made during this tick.
+        let is_signalled = self.ticks.follows_write_signal && keyspace.written.is_raised();
         let is_busy = !self.catching_up.is_serving()
             || self.garbage.is_busy()
             || self.synced.is_busy()
@@ -318,7 +321,7 @@ impl ReplicationEngine {
             || self.logs.is_under_back_pressure()
             || self.logs.outbound.batch_log().is_freeing()
             || keyspace.is_flushing()
-            || keyspace.has_dirty();
+            || keyspace.has_dirty() && !is_signalled;
         let deadline_ms = || {
             let of_parts = [self.membership.deadline_ms(), self.leadership.deadline_ms()];
             let all = of_parts

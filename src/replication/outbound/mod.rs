@@ -3,9 +3,9 @@
 //! A drain takes the changed keys out of the store, and appends them to the batch log as one batch.
 //! A batch stays there until all members have it, within a size limit.
 //!
-//! An idle node ends a batch at once, up to eight times in a row. After that it ends one every 5
-//! ms, unless a client waits for peers. One drain is kept beyond the size limit, for a second at
-//! most, until it has been sent to the peers that keep up.
+//! An idle node ends a batch at once. A busy one ends one every 5 ms, or every 15 ms if it only
+//! counts, unless a client waits for peers (see `ticks`). One drain is kept beyond the size limit,
+//! for a second at most, until it has been sent to the peers that keep up.
 
 mod atomic_writes;
 mod batch_log;

@@ -387,10 +387,14 @@ impl OutgoingConnection {
         self.ack_due_ms.min(self.report_due_ms)
     }
 
+    pub(crate) fn is_ack_due(&self, now: Now) -> bool {
+        now.mono_ms >= self.ack_due_ms
+    }
+
     /// Queues an acknowledgement if one is due, and lets the batches up to `last` go with it. It
     /// stays due while an earlier one is queued.
     pub(crate) fn push_ack(&mut self, ack: impl FnOnce() -> Ack, last: u64, now: Now) {
-        if now.mono_ms >= self.ack_due_ms && !self.has_queued(QueuedKind::Ack) {
+        if self.is_ack_due(now) && !self.has_queued(QueuedKind::Ack) {
             self.flush(last);
             (self.ack_due_ms, self.bundled_ms) = (MonoMs::NEVER, now.mono_ms);
             let frame = ControlMessage::Ack(ack()).to_frame();

@@ -35,6 +35,11 @@ impl Confirmations {
         self.waiting.fetch_add(1, SeqCst) == self.unnoticed_max.load(SeqCst)
     }
 
+    /// Whether so many connections wait that the engine has to probe, and it has yet to do so.
+    pub fn is_probe_wanted(&self) -> bool {
+        self.waiting() > self.unnoticed_max.load(SeqCst)
+    }
+
     /// Returns the outcome of some commands, if they have one. `tickets` begins with a ticket from
     /// before the first of them released its keys, and ends with one from after the last.
     pub fn outcome(&self, tickets: &RangeInclusive<u64>) -> Option<QuorumOutcome> {

@@ -37,9 +37,10 @@ impl Connection<'_> {
         }
         let (counts_here, mut unblocked) = (wrote > 0 || channels.is_empty(), None);
         if counts_here {
+            let relay = &self.shared.outcomes;
             let confirmed = async {
                 tokio::select! {
-                    () = node.confirmed(wait.what, wrote) => {}
+                    () = node.confirmed(wait.what, wrote, relay) => {}
                     () = elapsed(wait.timeout_ms) => {}
                 }
             };

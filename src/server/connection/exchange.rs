@@ -252,7 +252,7 @@ impl Connection<'_> {
                 || cluster.directory.read(|listings| listings.members.iter().any(is_awaited))
         };
         if is_lacking() {
-            cluster.await_peers();
+            self.shared.outcomes.await_peers(cluster);
         }
         let have_all = async {
             loop {

@@ -92,3 +92,4 @@ pub use stats::KeyspaceStats;
 pub(crate) use stats::RemovalCounts;
 pub(crate) use trim_horizons::{TrimHorizons, TrimTimes};
 pub use watched::Watchers;
+pub use write_signal::WriteSignal;

@@ -223,6 +223,11 @@ impl PeerState {
         self.out.as_ref().map_or(MonoMs::NEVER, OutgoingConnection::due_ms)
     }
 
+    /// Whether an acknowledgement is due.
+    pub(crate) fn is_ack_due(&self, now: Now) -> bool {
+        self.out.as_ref().is_some_and(|out| out.is_ack_due(now))
+    }
+
     /// Whether a version report is due.
     pub(crate) fn is_report_due(&self, now: Now) -> bool {
         self.out.as_ref().is_some_and(|out| out.is_report_due(now))

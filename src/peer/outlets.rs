@@ -1,0 +1,151 @@
+//! Lets a serving thread send what its clients wait for: probes, and requests for acknowledgements.
+//! Waking the peers' thread for that would cost more than the sending does.
+//!
+//! While the task of a dialled connection has nothing to send, it leaves its buffer in the
+//! connection's *outlet*. Another thread may then fill the buffer and write it, without waiting.
+//! Whatever the socket does not take at once, and any error, is left to the task.
+
+use super::outbox::WriteBuffer;
+use super::shared::write_if_awaited;
+use bytes::Buf;
+use headcount_base::{MonoMs, NodeId};
+use headcount_net::Stream;
+use headcount_node::{Cluster, DirectSender, Node};
+use headcount_replication::{ConnectionId, ReplicationEngine};
+use headcount_store::ScriptsBlocked;
+use parking_lot::{Mutex, MutexGuard};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+use std::task::{Context, Poll, Waker};
+use tokio::io::AsyncWriteExt;
+use tokio::sync::Notify;
+
+/// The state of the peers' thread that serving threads use, too.
+#[derive(Default)]
+pub(crate) struct Outlets {
+    /// This lock is taken after the engine's, and before that of a socket.
+    of_connections: Mutex<BTreeMap<ConnectionId, Outlet>>,
+    /// The time until which the ticker sleeps (monotonic ms), or 0 if it is going to ask the engine
+    /// again. The engine's lock orders the accesses.
+    planned_ms: AtomicU64,
+    /// Notified when the engine has to be ticked before that time.
+    pub(crate) replanned: Notify,
+}
+
+/// The sending side of a connection that this node has dialled.
+struct Outlet {
+    peer: NodeId,
+    stream: Arc<Mutex<Stream>>,
+    /// The connection's buffer, unless its task has taken it.
+    outbox: Option<WriteBuffer>,
+    /// Wakes the connection's task.
+    wake: Arc<Notify>,
+}
+
+/// Keeps the outlet of a connection open until it is dropped.
+pub(crate) struct OpenOutlet<'o> {
+    outlets: &'o Outlets,
+    id: ConnectionId,
+}
+
+impl Outlets {
+    pub(crate) fn open(
+        &self,
+        (id, peer): (ConnectionId, NodeId),
+        stream: Arc<Mutex<Stream>>,
+        wake: Arc<Notify>,
+    ) -> OpenOutlet<'_> {
+        self.of_connections.lock().insert(id, Outlet { peer, stream, outbox: None, wake });
+        OpenOutlet { outlets: self, id }
+    }
+
+    /// Records until when the ticker sleeps. Unless that time is 0, the caller holds the engine.
+    pub(crate) fn set_planned(&self, at_ms: MonoMs) {
+        self.planned_ms.store(at_ms.get(), Relaxed);
+    }
+
+    /// Wakes the ticker if a call of the engine has made a tick due earlier than planned.
+    pub(crate) fn replan(&self, engine: &ReplicationEngine) {
+        if engine.next_wake_ms().get() < self.planned_ms.load(Relaxed) {
+            self.set_planned(MonoMs::ZERO);
+            self.replanned.notify_one();
+        }
+    }
+
+    /// Sends what clients wait for, which costs less than a tick.
+    pub(crate) fn send(
+        &self,
+        (node, cluster): (&Node, &Cluster),
+        beside_scripts: ScriptsBlocked<'_>,
+        mut engine: MutexGuard<'_, ReplicationEngine>,
+    ) {
+        let now = cluster.now();
+        let probed = engine.probe(&node.keyspace, now);
+        let asks_all = engine.ask_for_acks(&node.keyspace, now);
+        drop(beside_scripts);
+        let mut outlets = self.of_connections.lock();
+        let is_asked = |outlet: &Outlet| asks_all || probed.contains(&outlet.peer);
+        for (id, outlet) in outlets.iter_mut().filter(|(_, outlet)| is_asked(outlet)) {
+            if let Some(outbox) = outlet.outbox.as_mut().filter(|it| !it.has_remaining()) {
+                outbox.pull(&mut engine, (*id, outlet.peer));
+                outbox.finish(&mut engine, *id, now);
+            }
+            if engine.connection_with_frames(outlet.peer) == Some(*id) {
+                outlet.wake.notify_one();
+            }
+        }
+        self.replan(&engine);
+        write_if_awaited(node, &engine);
+        drop(engine);
+        outlets.values_mut().filter(|outlet| is_asked(outlet)).for_each(Outlet::write);
+        drop(outlets);
+        node.tracking.broadcast();
+        cluster.notify_confirmed();
+    }
+}
+
+impl DirectSender for Outlets {
+    fn try_send(&self, node: &Node, cluster: &Cluster) -> bool {
+        let Some(beside_scripts) = node.keyspace.locks.block_scripts_now() else { return false };
+        let Some(engine) = cluster.engine.try_lock() else { return false };
+        self.send((node, cluster), beside_scripts, engine);
+        true
+    }
+}
+
+impl Outlet {
+    /// Writes the buffer with one call, and wakes the connection's task if anything is left.
+    fn write(&mut self) {
+        let Some(outbox) = self.outbox.as_mut().filter(|it| it.has_remaining()) else { return };
+        let mut stream = self.stream.lock();
+        // The task does not wait for the socket now, so this takes the place of no other waker.
+        let context = &mut Context::from_waker(Waker::noop());
+        let written = std::pin::pin!(stream.write_buf(outbox)).poll(context);
+        if !matches!(written, Poll::Ready(Ok(_))) || outbox.has_remaining() || stream.is_unflushed()
+        {
+            self.wake.notify_one();
+        }
+    }
+}
+
+impl OpenOutlet<'_> {
+    /// Lends the buffer to other threads until `woken` is ready. They may leave bytes in it.
+    pub(crate) async fn lend(&self, outbox: &mut WriteBuffer, woken: impl Future<Output = ()>) {
+        if let Some(outlet) = self.outlets.of_connections.lock().get_mut(&self.id) {
+            outlet.outbox = Some(std::mem::take(outbox));
+        }
+        woken.await;
+        let mut outlets = self.outlets.of_connections.lock();
+        if let Some(lent) = outlets.get_mut(&self.id).and_then(|outlet| outlet.outbox.take()) {
+            *outbox = lent;
+        }
+    }
+}
+
+impl Drop for OpenOutlet<'_> {
+    fn drop(&mut self) {
+        self.outlets.of_connections.lock().remove(&self.id);
+    }
+}
