@@ -99,11 +99,12 @@ fn keys(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let share = Share::of(call);
     let deferred = call.reply.begin_deferred_array();
     let mut matching = 0;
-    call.keys.listing().for_each_name(call.session.db, &mut |name| {
-        if (every || glob::matches(pattern, name, false)) && share.iter().all(|it| it.has(name)) {
-            call.reply.bulk(name);
-            matching += 1;
-        }
+    let matches = |name: &[u8]| {
+        (every || glob::matches(pattern, name, false)) && share.iter().all(|it| it.has(name))
+    };
+    call.keys.listing().for_each_matching(call.session.db, &matches, &mut |name| {
+        call.reply.bulk(name);
+        matching += 1;
     });
     call.reply.end_deferred(deferred, matching);
     Ok(())
