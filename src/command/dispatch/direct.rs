@@ -75,7 +75,9 @@ impl Batch<'_, '_> {
             plan.singly = plan.next + direct.max(1);
             return 0;
         }
-        let mut group = group(session.db, &plan.ahead()[..direct], requests);
+        // Collecting would copy all of the vector's inline room, however few requests there are.
+        let mut group = SmallVec::<_, DIRECT_MAX_KEYS>::new();
+        group.extend(join(session.db, &plan.ahead()[..direct], requests));
         if !session.account.is_unrestricted() {
             let is_permitted =
                 |(_, request): &&(_, DirectRequest<'_>)| self.permits(request, session);
@@ -301,15 +303,15 @@ impl Batch<'_, '_> {
 }
 
 /// Joins requests with their plans.
-fn group<'a>(
+fn join<'a>(
     db: u16,
     planned: &[Planned],
     requests: impl Iterator<Item = Args<'a>>,
-) -> SmallVec<(KeyRef<'a>, DirectRequest<'a>), DIRECT_MAX_KEYS> {
-    let join = |(planned, args): (&Planned, Args<'a>)| {
+) -> impl Iterator<Item = (KeyRef<'a>, DirectRequest<'a>)> {
+    let join = move |(planned, args): (&Planned, Args<'a>)| {
         let (entry, run) = planned.direct()?;
         let key = KeyRef { db, name: args.get(entry.only_key?)?, hash: planned.hash? };
         Some((key, DirectRequest { entry, run, args }))
     };
-    planned.iter().zip(requests).map_while(join).collect()
+    planned.iter().zip(requests).map_while(join)
 }
