@@ -55,8 +55,8 @@ impl BackupReader {
     }
 
     /// Takes one step, which passes the database, name and state of a few keys to `take`, until
-    /// that returns false. `take` must not block, because the key's shard may be locked. Copies come
-    /// first, because they take memory. The caller blocks scripts, and holds no key.
+    /// that returns false. `take` must not block, because the key's shard may be locked. Copies
+    /// come first, because they take memory. The caller blocks scripts, and holds no key.
     ///
     /// Returns the work of the step as a number of keys, which is at least 1.
     ///

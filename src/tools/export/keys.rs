@@ -1,9 +1,9 @@
-//! Turns the states of keys into the entries of an RDB file, and counts what Redis would lose.
+//! Turns the values of keys into the entries of an RDB file, and counts what Redis would lose.
 
 use super::rdb_writer::{RdbVersion, RdbWriter};
 use crate::transfer::is_checkpoint;
 use headcount_base::UnixMs;
-use headcount_rdb::{Kind, write_key, write_limit, write_member_deadline};
+use headcount_rdb::{Element, Kind, write_key, write_limit, write_member_deadline};
 use headcount_replication::Payload;
 use headcount_store::{ExportedValue, Kind as StoredKind, Value};
 use std::io::Write;
@@ -48,16 +48,26 @@ impl<W: Write> Export<W> {
         if self.selected.replace(db) != Some(db) {
             self.writer.select(db.into());
         }
-        let (ExportedValue { value, deadline_ms, read_ms }, mut fields) = (exported, Vec::new());
-        if let Value::Members(state) = value {
-            if state.kind(read_ms) == Some(StoredKind::Limit) {
+        let ExportedValue { value, deadline_ms, read_ms } = exported;
+        match value {
+            Value::Text(string) => {
+                let elements = std::iter::once(Element::Text(&string));
+                self.keys += 1;
+                write_key(name, deadline_ms, (Kind::String, elements), &mut self.writer.buffer);
+            }
+            Value::Members(state) if state.kind(read_ms) == Some(StoredKind::Limit) => {
                 self.ignored.limits += 1;
                 let (read_ms, state) = (UnixMs::new(read_ms), *state);
                 let payload = Payload { read_ms, state, ..Payload::default() };
                 write_limit(name, deadline_ms, &payload.encode(), &mut self.writer.buffer);
             }
-            return;
+            value => self.collection(name, deadline_ms, &value),
         }
+    }
+
+    /// Adds a collection, followed by the deadlines of members that its type cannot hold.
+    fn collection(&mut self, name: &[u8], deadline_ms: Option<u64>, value: &Value) {
+        let mut fields = Vec::new();
         let Some(mut kind) = value.rdb_kind() else { return };
         for (member, at_ms) in value.rdb_elements().filter_map(|it| Some((it, it.deadline_ms()?))) {
             match kind {
