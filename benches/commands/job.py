@@ -23,11 +23,6 @@ class Setup(enum.StrEnum):
     def servers(self) -> int:
         return 1 if self is Setup.ONE else 3
 
-    @property
-    def sizes(self) -> Sequence[Size]:
-        """The default settings store and replicate keys as `local` does, so they need not measure the growth again."""
-        return (SMALL, LARGE) if self is Setup.DEFAULT else SIZES
-
 
 CLUSTERS = (Setup.LOCAL, Setup.DEFAULT)
 
@@ -83,6 +78,11 @@ class Job:
     def title(self) -> str:
         name = self.name or "+".join(dict.fromkeys(names_in(self.commands))).replace("|", "-")
         return name + ("-paced" if self.rate else "-p1" if self.pipeline == 1 and not is_http(self.commands) else "")
+
+    def runs(self, setup: Setup, size: Size) -> bool:
+        """The default settings store and replicate keys as `local` does, so one large size is enough for them."""
+        is_redundant = setup is Setup.DEFAULT and size == LARGEST and LARGE in self.sizes
+        return setup in self.setups and size in self.sizes and not is_redundant
 
     def single(self) -> "Job":
         """Returns the job without a pipeline."""

@@ -1,4 +1,7 @@
-"""Measures the memory of an item, on new servers for each shape of data."""
+"""Measures the memory of an item, on new servers for each shape of data.
+
+Resident memory includes some megabytes of buffers, which weigh much beside 100,000 items. `--items 1000000` gives figures to quote.
+"""
 
 import contextlib
 import time

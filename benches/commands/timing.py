@@ -4,8 +4,9 @@ The sides take turns with the same requests. A turn has as many jobs as the slow
 have its writes. What a turn without jobs takes is subtracted. After the last turn, all servers write their logs to disk, and each job gets
 a share of that time.
 
-Short turns have two biases. A node merges fewer writes of one key than under a steady load. And work that comes seconds later, such as
-collecting tombstones, is missed or falls into a later job. So confirm a row by itself, with longer turns.
+Short turns have biases. A node merges fewer writes of one key than under a steady load. Work that comes seconds later, such as collecting
+tombstones, is missed or falls into a later job. And a side that is a hundred times as fast gets so few jobs that its time comes out too
+high. So confirm a row by itself, with longer turns.
 """
 
 import contextlib
@@ -14,7 +15,7 @@ import statistics
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
-from job import Family, Job, Setup
+from job import SIZES, Family, Job, Setup
 from load import Load, fill_all, open_loads
 from products import Layout, Programs
 from report import Report, Row, Timing
@@ -23,6 +24,8 @@ from templates import Batch, Data, Size
 
 # The most jobs for each millisecond of a turn, with a pipeline and without. More would only keep this process busy.
 PIPELINED_PER_MS, SINGLE_PER_MS = 500, 30
+# The first writes of a turn wake many threads, which alone can fill it. So a turn with few writes lasts this many times as long.
+FEW_WRITES, FEW_WRITES_FACTOR = 100, 2
 # A turn at a fixed rate lasts this many times as long as the CPU time of other turns.
 PACED_FACTOR = 5
 
@@ -75,8 +78,10 @@ class Turns:
             pairs = zip(self.take(count, first=len(turns_s)), self.overheads_s, strict=True)
             times_s = [max(total - overhead, total / 10) for total, overhead in pairs]
             share = max(times_s) * 1_000 / turn_ms
-            if share < 1 / 2 and count < most:
-                count, turns_s = min(most, math.ceil(count / max(share, 1 / 32))), []
+            is_few_writes = self.writes and count < FEW_WRITES and share < FEW_WRITES_FACTOR
+            if (share < 1 / 2 or is_few_writes) and count < most:
+                growth = (FEW_WRITES_FACTOR + 1 if is_few_writes and share > 1 / 2 else 1) / max(share, 1 / 32)
+                count, turns_s = min(most, math.ceil(count * growth)), []
             else:
                 turns_s.append([time_s / count for time_s in times_s])
         return turns_s
@@ -101,13 +106,13 @@ def time_size(sides: list[Side], family: Family, size: Size, rows: Sequence[tupl
 
 
 def rows_of(family: Family, setup: Setup, size: Size, is_wanted: Callable[[object], bool]) -> list[tuple[Row, Job]]:
-    rows = [(Row(setup, family.name, job.title, size), job) for job in family.jobs if setup in job.setups and size in job.sizes]
+    rows = [(Row(setup, family.name, job.title, size), job) for job in family.jobs if job.runs(setup, size)]
     return [(row, job) for row, job in rows if is_wanted(row)]
 
 
 def time_family(programs: Programs, family: Family, setup: Setup, effort: Effort, report: Report) -> None:
     """Each family gets new servers, so that it leaves no work to the next one."""
-    by_size = {size: rows for size in setup.sizes if (rows := rows_of(family, setup, size, report.wants))}
+    by_size = {size: rows for size in SIZES if (rows := rows_of(family, setup, size, report.wants))}
     if by_size:
         with report.attempt(f"{setup}/{family.name}"), programs.running(Layout(setup, family.mode, family.is_durable)) as sides:
             for size, rows in by_size.items():

@@ -3,7 +3,8 @@
 from job import CLUSTERS, LARGE, SMALL, Family, Fill, Job, Mode
 
 FIRST_NODE = "$(CLUSTER MYID)"
-ON_DISK = "WAITAOF 1 {replicas} 0"
+# Redis's replicas answer WAITAOF only once a second, so its jobs have `appendfsync always` and WAIT.
+CONFIRMED = "WAIT {replicas} 0"
 
 FAMILIES = [
     # An item is a key here.
@@ -28,11 +29,11 @@ FAMILIES = [
     ]),
     # A linearizable value can have at most 1 MiB, so the largest size is left out.
     Family("durable", [Fill("SET exact:{k} {whole}", per_key=True)], sizes=[SMALL, LARGE], is_durable=True, rows=[
-        Job("INCR c:{k}; " + ON_DISK, pipeline=1, sizes=[SMALL]),
+        Job("INCR c:{k}; WAITAOF 1 0 0", pipeline=1, sizes=[SMALL]),
         Job("CLUSTER VOTER LIST", redis="ROLE", sizes=[SMALL]),
         Job("LINEARIZABLE.DUMP 0", redis="EVALSHA {PAGE} 0 512", pipeline=1, sizes=[SMALL]),
-        Job("LINEARIZABLE.RESTORED 7 {n}", redis="SET restored:7 {n}; " + ON_DISK, pipeline=1, sizes=[SMALL]),
-        Job("LINEARIZABLE.RESTORE exact:{n} $(LINEARIZABLE.DUMP 0)", redis="RESTORE exact:{n} 0 $(DUMP exact:{k}); " + ON_DISK, pipeline=1),
-        Job("INCR exact:c{k}", "linearizable-incr", redis="INCR exact:c{k}; " + ON_DISK, pipeline=1, sizes=[SMALL]),
+        Job("LINEARIZABLE.RESTORED 7 {n}", redis="SET restored:7 {n}; " + CONFIRMED, pipeline=1, sizes=[SMALL]),
+        Job("LINEARIZABLE.RESTORE exact:{n} $(LINEARIZABLE.DUMP 0)", redis="RESTORE exact:{n} 0 $(DUMP exact:{k}); " + CONFIRMED).single(),
+        Job("INCR exact:c{k}", "linearizable-incr", redis="INCR exact:c{k}; " + CONFIRMED, pipeline=1, sizes=[SMALL]),
     ]),
 ]
