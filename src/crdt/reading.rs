@@ -18,6 +18,8 @@ const SPARSE_MAX_BYTES: usize = 3_000;
 
 /// The length of the first piece that [`LayeredBase::read_pieces`] reads.
 const FIRST_PIECE_BYTES: usize = 512;
+/// The longest piece in which nothing was written.
+static ZEROS: [u8; PAGE_BYTES] = [0; PAGE_BYTES];
 
 /// The visible value of a string.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -115,10 +117,13 @@ impl LayeredBase<'_> {
 
     /// A range of the string, if a single layer has it in one piece.
     fn stored(&self, range: Range<usize>) -> Option<&[u8]> {
-        match &self.bits[..] {
-            [only] if self.base.len() <= range.start => only.visible().over_zeros(range),
-            all if all.iter().any(|bits| bits.visible().touches(range.clone())) => None,
-            _ => self.base.get(range),
+        let mut layers = self.bits.iter().map(|bits| bits.visible());
+        let is_beyond_base = self.base.len() <= range.start;
+        match (layers.find(|bits| bits.touches(range.clone())), is_beyond_base) {
+            (None, true) => ZEROS.get(..range.len()),
+            (None, false) => self.base.get(range),
+            (Some(only), true) if self.bits.len() == 1 => only.over_zeros(range),
+            (Some(_), _) => None,
         }
     }
 }
@@ -257,10 +262,10 @@ impl<'a> StringParts<'a> {
     /// Builds the HyperLogLog from the registers and the base. Returns `None` if there are no
     /// registers, or if the base is not a HyperLogLog.
     fn hll(&self, base: Option<&[u8]>) -> Option<Visible<'a>> {
-        let ranks = self.registers()?.to_ranks();
+        let registers = self.registers()?;
         let is_dense = base.is_some_and(|string| hll::form(string) == Ok(hll::HllEncoding::Dense));
         let sparse_max_bytes = if is_dense { 0 } else { SPARSE_MAX_BYTES };
-        let mut made = hll::of_ranks(&ranks, sparse_max_bytes);
+        let mut made = registers.to_text(sparse_max_bytes);
         hll::keep_unused(&mut made, base.unwrap_or_default());
         Some(Visible::Composed(made))
     }

@@ -20,6 +20,22 @@ pub fn count_ones(bytes: &[u8]) -> u64 {
     of_rest + vectorized!(words.iter().map(of_word).sum::<u64>())
 }
 
+/// The index of the first byte that differs from `usual`.
+pub fn find_other(bytes: &[u8], usual: u8) -> Option<usize> {
+    const ROW: usize = 256;
+    let skipped = vectorized!({
+        let mut skipped = 0;
+        for row in bytes.as_chunks::<ROW>().0 {
+            if row.iter().fold(0, |other, byte| other | (byte ^ usual)) != 0 {
+                break;
+            }
+            skipped += ROW;
+        }
+        skipped
+    });
+    bytes[skipped..].iter().position(|byte| *byte != usual).map(|at| skipped + at)
+}
+
 /// Replaces each of `bytes` by `operation` of that byte and the one at the same index in `other`.
 /// Bytes beyond the end of `other` stay.
 #[inline]
@@ -58,6 +74,16 @@ mod tests {
             assert_eq!(count_ones(&bytes[range]), each.sum::<u64>());
         }
         assert_eq!(count_ones(&[0xff; 4_000]), 32_000);
+    }
+
+    #[test]
+    fn the_first_other_byte_is_found_in_any_row() {
+        assert_eq!(find_other(&[0xff; 600], 0xff), None);
+        for at in [0, 255, 256, 511, 512, 599] {
+            let mut bytes = [0; 600];
+            (bytes[at], bytes[599]) = (4, 1);
+            assert_eq!(find_other(&bytes, 0), Some(at));
+        }
     }
 
     #[test]

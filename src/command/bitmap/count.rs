@@ -160,10 +160,7 @@ fn find(string: &[u8], span: Span, bit: bool) -> Option<u64> {
     let (at, byte) = if head != nothing {
         (0, head)
     } else {
-        // Whole blocks are compared much faster than bytes.
-        let (blocks, _) = rest.as_chunks::<64>();
-        let skipped = 64 * blocks.iter().take_while(|block| **block == [nothing; 64]).count();
-        let at = skipped + rest[skipped..].iter().position(|byte| *byte != nothing)?;
+        let at = vector::find_other(rest, nothing)?;
         (at + 1, rest[at])
     };
     let within = if bit { byte.leading_zeros() } else { byte.leading_ones() };

@@ -152,17 +152,6 @@ fn no_ranks() -> Box<Ranks> {
     Box::new([0; REGISTERS])
 }
 
-/// Builds the string of these registers. It is sparse if that takes no more than `sparse_max_bytes`
-/// and can hold all ranks. The cached cardinality is stale.
-pub fn of_ranks(ranks: &Ranks, sparse_max_bytes: usize) -> Vec<u8> {
-    let mut text = sparse_header();
-    if !sparse::put_ranks(&mut text, ranks, sparse_max_bytes) {
-        put_dense(&mut text, ranks);
-    }
-    make_stale(&mut text);
-    text
-}
-
 /// Copies the unused bytes of another string's header, because SETRANGE can write them and GETRANGE
 /// must return them.
 pub(crate) fn keep_unused(text: &mut [u8], from: &[u8]) {
@@ -246,7 +235,7 @@ mod tests {
         ) {
             let mut want = Box::new([0; REGISTERS]);
             raised.into_iter().for_each(|(at, rank)| want[at] = rank);
-            prop_assert_eq!(ranks(&of_ranks(&want, limit)).unwrap(), want);
+            prop_assert_eq!(ranks(&Registers::All(want.clone()).to_text(limit)).unwrap(), want);
         }
 
         #[test]

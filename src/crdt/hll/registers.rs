@@ -38,6 +38,22 @@ impl Registers {
         Ok(Registers::Listed(listed))
     }
 
+    /// Builds the string of these registers. It is sparse if that takes no more than
+    /// `sparse_max_bytes` and can hold all ranks. The cached cardinality is stale.
+    pub fn to_text(&self, sparse_max_bytes: usize) -> Vec<u8> {
+        let mut text = super::sparse_header();
+        let raised = self.each().filter(|(_, rank)| *rank > 0);
+        match self {
+            Registers::All(ranks) if sparse::exceeds(ranks, sparse_max_bytes) => {
+                super::put_dense(&mut text, ranks);
+            }
+            _ if sparse::put_raised(&mut text, raised, sparse_max_bytes) => {}
+            _ => super::put_dense(&mut text, &self.to_ranks()),
+        }
+        super::make_stale(&mut text);
+        text
+    }
+
     #[inline]
     pub fn get(&self, register: u16) -> u8 {
         match self {
@@ -322,7 +338,7 @@ mod tests {
             registers.encode(&mut out);
             let bytes = out.finish();
             prop_assert_eq!(&Registers::decode(&mut Decoder::new(&bytes).unwrap()).unwrap(), &registers);
-            prop_assert_eq!(Registers::of_string(&hll::of_ranks(&ranks, 3_000)), Ok(registers));
+            prop_assert_eq!(Registers::of_string(&Registers::All(ranks).to_text(3_000)), Ok(registers));
         }
     }
 }

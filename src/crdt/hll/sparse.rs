@@ -4,6 +4,7 @@
 //! a run of l + 1 registers of rank v + 1.
 
 use super::{HEADER, HllError, REGISTERS, Ranks};
+use crate::vector::vectorized;
 use std::fmt::Write as _;
 use std::ops::Range;
 
@@ -62,25 +63,34 @@ pub(super) fn put_zeros(out: &mut Vec<u8>, len: usize) {
     out.push(less as u8);
 }
 
-/// Writes the runs after a header. Returns false if they would exceed `max_bytes`, or if a rank is
-/// too high for this encoding.
-pub(super) fn put_ranks(text: &mut Vec<u8>, ranks: &Ranks, max_bytes: usize) -> bool {
-    // Each run takes at least a byte, and they can be counted many at a time.
-    let ends = ranks.iter().zip(&ranks[1..]).map(|(one, next)| u32::from(one != next));
-    if ends.sum::<u32>() as usize > max_bytes {
-        return false;
-    }
-    for run in ranks.chunk_by(|one, other| one == other) {
-        match run[0] {
-            0 => put_zeros(text, run.len()),
-            rank if rank > RANK_MAX => return false,
-            rank => run.chunks(VALUES_MAX).for_each(|run| put_values(text, rank, run.len())),
-        }
-        if text.len() > max_bytes {
+/// Writes the runs after a header, given the registers that are not 0 in their order. Returns false
+/// if the runs would exceed `max_bytes`, or if a rank is too high for this encoding.
+pub(super) fn put_raised(
+    text: &mut Vec<u8>,
+    raised: impl Iterator<Item = (u16, u8)>,
+    max_bytes: usize,
+) -> bool {
+    let (mut raised, mut at) = (raised.map(|(at, rank)| (usize::from(at), rank)).peekable(), 0);
+    while let Some((first, rank)) = raised.next() {
+        if rank > RANK_MAX || text.len() > max_bytes {
             return false;
         }
+        part(text, 0, first - at);
+        at = first + 1;
+        while at - first < VALUES_MAX && raised.next_if_eq(&(at, rank)).is_some() {
+            at += 1;
+        }
+        put_values(text, rank, at - first);
     }
-    true
+    part(text, 0, REGISTERS - at);
+    text.len() <= max_bytes
+}
+
+/// Whether the runs of these registers certainly take more than `max_bytes`.
+pub(super) fn exceeds(ranks: &Ranks, max_bytes: usize) -> bool {
+    // Each run takes at least a byte, and they can be counted many at a time.
+    let ends = ranks.iter().zip(&ranks[1..]).map(|(one, next)| u16::from(one != next));
+    usize::from(vectorized!(ends.sum::<u16>())) > max_bytes
 }
 
 /// Passes each register that is not 0 to `visit`, with its rank.

@@ -139,8 +139,8 @@ impl<C: OverlayCells> Overlay<C> {
     /// Adds an unstable cell that the overlay does not have yet.
     pub(super) fn add_unstable(&mut self, key: C::Key, unstable: UnstableCell<C::Value>) {
         self.seen.raise(unstable.tag.replica, unstable.tag.stamp);
-        if let Some(value) = &unstable.value {
-            self.visible.put(C::position(key), value);
+        if let Some((visible, value)) = self.visible.get_mut().zip(unstable.value.as_ref()) {
+            visible.put(C::position(key), value);
         }
         self.unstable.insert(key, unstable);
     }

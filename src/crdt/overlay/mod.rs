@@ -24,6 +24,7 @@
 //! cells save.
 
 mod bits;
+mod cells;
 mod delta;
 mod overlays;
 mod plane;
@@ -36,77 +37,19 @@ pub(crate) use plane::PAGE_BYTES;
 pub(crate) use registers::{Raised, RegisterRanks, WIDE};
 
 use super::canonical::hash_tag;
-use super::wire::{Decoder, Encoder};
 use super::{GcCycle, ReplicaMap, Tombstones, Write};
+use cells::{Later, OverlayCells};
 use delta::UnsentChanges;
-use headcount_base::codec::Malformed;
-use headcount_base::{Replica, Stamp, Tag, assert_rule, is_planted};
+use headcount_base::{Replica, Scratch, Stamp, Tag, assert_rule, is_planted};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
-use std::fmt::Debug;
-use xxhash_rust::xxh3::Xxh3Default;
+use std::sync::OnceLock;
+use xxhash_rust::xxh3::{Xxh3Default, xxh3_64};
 
 /// Bits over a string.
 pub(crate) type BitOverlay = Overlay<Bitmap>;
 /// Registers of a HyperLogLog.
 pub(crate) type RegisterOverlay = Overlay<RegisterRanks>;
-
-/// The visible cells of an overlay, without tags.
-pub trait OverlayCells: Clone + Debug + Default + PartialEq + Eq {
-    /// The identity of an unstable cell. For bits it is the position, and the later write wins. For
-    /// registers it is the position and the writer, and the highest rank of all writers is visible.
-    type Key: Copy + Ord + Debug + Default;
-    /// What a cell writes.
-    type Value: Clone + Debug + PartialEq;
-    /// The highest valid position.
-    const POSITION_MAX: u32;
-    /// Whether a new value replaces the old one. Otherwise the higher of the two is visible.
-    const REPLACES: bool;
-
-    fn key(position: u32, tag: Tag) -> Self::Key;
-    fn position(key: Self::Key) -> u32;
-    /// Whether `value` is lower than another value of the same cell.
-    fn is_below(value: &Self::Value, other: &Self::Value) -> bool;
-    /// Makes a value visible.
-    fn put(&mut self, position: u32, value: &Self::Value);
-    /// The positions at which `put` writes.
-    fn positions(position: u32, value: &Self::Value) -> impl Iterator<Item = u32>;
-    /// Removes the visible value.
-    fn clear(&mut self, position: u32);
-    /// Adds the visible cells of `other`. Where both have a value, `later` may decide which one
-    /// wins.
-    fn join(&mut self, other: &Self, later: Option<Later>);
-    fn is_empty(&self) -> bool;
-    /// The sum of the hashes of all cells, which is the same in every process.
-    fn digest(&self) -> u64;
-    fn heap_bytes(&self) -> usize;
-    /// The heap bytes of a value.
-    fn value_bytes(value: &Self::Value) -> usize;
-    fn encode(&self, out: &mut Encoder);
-    /// Reads what `encode` wrote.
-    fn decode(from: &mut Decoder<'_>) -> Result<Self, Malformed>;
-    fn encode_value(value: &Self::Value, out: &mut Encoder);
-    /// Reads what `encode_value` wrote for a cell at `position`.
-    fn decode_value(position: u32, from: &mut Decoder<'_>) -> Result<Self::Value, Malformed>;
-}
-
-/// Which of two merged states has seen strictly more than the other.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Later {
-    Mine,
-    Theirs,
-}
-
-impl Later {
-    /// Compares what two states have seen. Returns `None` if neither is later.
-    fn of(mine: &ReplicaMap<Stamp>, theirs: &ReplicaMap<Stamp>) -> Option<Later> {
-        match (mine.covers(theirs), theirs.covers(mine)) {
-            (true, false) => Some(Later::Mine),
-            (false, true) => Some(Later::Theirs),
-            _ => None,
-        }
-    }
-}
 
 /// An overlay cell that some nodes may not have yet, and that therefore keeps its tag.
 #[derive(Clone, Debug)]
@@ -119,12 +62,16 @@ struct UnstableCell<V> {
     gc_cycle: GcCycle,
 }
 
+type UnstableCells<C> =
+    BTreeMap<<C as OverlayCells>::Key, UnstableCell<<C as OverlayCells>::Value>>;
+
 /// Bits or registers over a string. The module documentation explains unstable and stable cells.
 #[derive(Clone, Debug)]
 pub struct Overlay<C: OverlayCells> {
-    /// The unstable and stable cells together, as users see them.
-    visible: C,
-    unstable: BTreeMap<C::Key, UnstableCell<C::Value>>,
+    /// The unstable and stable cells together, as users see them. Without stable cells they follow
+    /// from the unstable ones, and a delta builds them only if they are read.
+    visible: OnceLock<C>,
+    unstable: UnstableCells<C>,
     /// For each writer, the latest stamp of its stable cells.
     stable: ReplicaMap<Stamp>,
     /// For each writer, the latest stamp of all its cells that this node has seen.
@@ -150,12 +97,26 @@ impl<C: OverlayCells> Default for Overlay<C> {
 
 impl<C: OverlayCells> Overlay<C> {
     pub(crate) fn visible(&self) -> &C {
-        &self.visible
+        self.visible.get_or_init(|| {
+            let mut visible = C::default();
+            show(&self.unstable, &mut visible);
+            visible
+        })
+    }
+
+    /// The visible cells, and the unstable ones that they show.
+    fn cells_mut(&mut self) -> (&mut C, &mut UnstableCells<C>) {
+        self.visible();
+        let Some(visible) = self.visible.get_mut() else { unreachable!("it was just built") };
+        (visible, &mut self.unstable)
     }
 
     /// Whether any cell is visible.
     pub(crate) fn has_value(&self) -> bool {
-        !self.visible.is_empty()
+        match self.visible.get() {
+            Some(visible) => !visible.is_empty(),
+            None => self.unstable.values().any(|unstable| unstable.value.is_some()),
+        }
     }
 
     /// Whether the overlay holds nothing, not even tombstones.
@@ -186,8 +147,9 @@ impl<C: OverlayCells> Overlay<C> {
     pub(crate) fn put(&mut self, write: &Write, position: u32, value: C::Value) {
         let (tag, gc_cycle) = (write.tag, write.tombstones.gc_cycle());
         let key = C::key(position, tag);
-        self.visible.put(position, &value);
-        let cell = self.unstable.entry(key).or_insert(UnstableCell { tag, value: None, gc_cycle });
+        let (visible, unstable) = self.cells_mut();
+        visible.put(position, &value);
+        let cell = unstable.entry(key).or_insert(UnstableCell { tag, value: None, gc_cycle });
         let kept = cell.value.take().filter(|kept| !C::REPLACES && C::is_below(&value, kept));
         *cell = UnstableCell { tag, value: kept.or(Some(value)), gc_cycle };
         self.seen.raise(write.replica(), write.stamp());
@@ -208,16 +170,19 @@ impl<C: OverlayCells> Overlay<C> {
             self.reset_vector.raise(unstable.tag.replica, unstable.tag.stamp);
             (unstable.value, unstable.gc_cycle) = (None, gc_cycle);
         }
-        self.visible = C::default();
+        self.visible = C::default().into();
         self.stable_reset.join(&std::mem::take(&mut self.stable));
         self.unsent_changes.note_reset();
     }
 
     pub(crate) fn merge(&mut self, other: &Overlay<C>, tombstones: Tombstones) {
+        if *other == Overlay::default() {
+            return;
+        }
         let gc_cycle = tombstones.gc_cycle();
         let mut must_rebuild = self.is_stable_reset_by(other);
         let must_join = !other.stable.is_empty() && !other.is_stable_reset_by(self);
-        let later = Later::of(&self.seen, &other.seen);
+        let later = must_join.then(|| Later::of(&self.seen, &other.seen)).flatten();
         self.reset_vector.join(&other.reset_vector);
         self.stable_reset.join(&other.stable_reset);
         self.seen.join(&other.seen);
@@ -234,14 +199,15 @@ impl<C: OverlayCells> Overlay<C> {
         }
         // Without stable cells, rebuilding all visible cells at once is correct and faster.
         must_rebuild |= !dead.is_empty() && self.stable.is_empty();
+        let (visible, unstable) = self.cells_mut();
         if must_rebuild {
-            self.visible = C::default();
+            *visible = C::default();
         } else {
             let positions = dead.iter().flat_map(|(key, it)| C::positions(C::position(*key), it));
-            positions.for_each(|position| self.visible.clear(position));
+            positions.for_each(|position| visible.clear(position));
         }
         if must_rebuild || !dead.is_empty() {
-            self.show_unstable();
+            show(unstable, visible);
         }
         if must_join {
             self.join_stable(other, later);
@@ -251,6 +217,8 @@ impl<C: OverlayCells> Overlay<C> {
     /// Makes the cells up to the GC cycle `upto` stable, which all nodes must have. If the `whole`
     /// key is causally stable, also drops the reset vectors.
     pub(crate) fn collect(&mut self, upto: GcCycle, whole: bool) {
+        // Only the visible cells keep those that become stable.
+        self.visible();
         let stable = &mut self.stable;
         self.unstable.retain(|_, unstable| {
             let stays = unstable.gc_cycle > upto && !is_planted!(PlainTooEarly);
@@ -293,14 +261,14 @@ impl<C: OverlayCells> Overlay<C> {
 
     /// A hash of the live cells, which does not depend on whether they are stable.
     pub fn digest(&self) -> u64 {
-        let mut hasher = Xxh3Default::new();
-        hasher.update(&self.visible.digest().to_le_bytes());
+        let mut bytes = Scratch::new();
+        bytes.extend_from_slice(&self.visible().digest().to_le_bytes());
         for Tag { stamp, replica } in self.live_stamps() {
-            hasher.update(&replica.node.to_le_bytes());
-            hasher.update(&replica.epoch.to_le_bytes());
-            hasher.update(&stamp.0.to_le_bytes());
+            bytes.extend_from_slice(&replica.node.to_le_bytes());
+            bytes.extend_from_slice(&replica.epoch.to_le_bytes());
+            bytes.extend_from_slice(&stamp.0.to_le_bytes());
         }
-        hasher.digest()
+        xxh3_64(&bytes)
     }
 
     pub(crate) fn max_stamp(&self) -> Stamp {
@@ -316,7 +284,7 @@ impl<C: OverlayCells> Overlay<C> {
     /// The heap bytes, including the struct itself.
     pub(crate) fn heap_bytes(&self) -> usize {
         size_of::<Overlay<C>>()
-            + self.visible.heap_bytes()
+            + self.visible.get().map_or(0, C::heap_bytes)
             + self.unstable_bytes()
             + self.unsent_changes.heap_bytes()
             + self.stamps().into_iter().map(ReplicaMap::heap_bytes).sum::<usize>()
@@ -389,29 +357,30 @@ impl<C: OverlayCells> Overlay<C> {
             }
         };
         self.seen.raise(tag.replica, tag.stamp);
-        value.into_iter().for_each(|value| self.visible.put(C::position(key), value));
+        value.into_iter().for_each(|value| self.cells_mut().0.put(C::position(key), value));
         // A later value of one writer is lower only if the earlier one was reset in between.
         before.filter(|before| value.is_none() || !C::REPLACES && is_less(before))
-    }
-
-    /// Makes the values of all unstable cells visible.
-    fn show_unstable(&mut self) {
-        for (key, unstable) in &self.unstable {
-            if let Some(value) = &unstable.value {
-                self.visible.put(C::position(*key), value);
-            }
-        }
     }
 
     /// Merges the stable cells of another state. That state has them only mixed with its unstable
     /// ones, so the unstable cells of this state are applied again on top.
     fn join_stable(&mut self, other: &Overlay<C>, later: Option<Later>) {
-        self.visible.join(&other.visible, later);
-        self.stable.join(&other.stable);
+        let (visible, unstable) = self.cells_mut();
+        visible.join(other.visible(), later);
         if C::REPLACES {
-            let reset = self.unstable.iter().filter(|(_, unstable)| unstable.value.is_none());
-            reset.for_each(|(key, _)| self.visible.clear(C::position(*key)));
-            self.show_unstable();
+            let reset = unstable.iter().filter(|(_, unstable)| unstable.value.is_none());
+            reset.for_each(|(key, _)| visible.clear(C::position(*key)));
+            show(unstable, visible);
+        }
+        self.stable.join(&other.stable);
+    }
+}
+
+/// Makes the values of all unstable cells visible.
+fn show<C: OverlayCells>(unstable: &UnstableCells<C>, visible: &mut C) {
+    for (key, unstable) in unstable {
+        if let Some(value) = &unstable.value {
+            visible.put(C::position(*key), value);
         }
     }
 }
@@ -423,7 +392,7 @@ impl Overlay<Bitmap> {
         other.unstable.iter().any(|(position, cell)| {
             self.seen.includes(cell.tag)
                 && !self.unstable.contains_key(position)
-                && cell.value.is_some_and(|bit| self.visible.get(*position) == Some(!bit))
+                && cell.value.is_some_and(|bit| self.visible().get(*position) == Some(!bit))
         })
     }
 }
@@ -431,12 +400,12 @@ impl Overlay<Bitmap> {
 /// Compares the replicated state, and ignores which changes have been sent.
 impl<C: OverlayCells> PartialEq for Overlay<C> {
     fn eq(&self, other: &Self) -> bool {
-        self.visible == other.visible
-            && self.unstable == other.unstable
+        self.seen == other.seen
             && self.stable == other.stable
-            && self.seen == other.seen
             && self.reset_vector == other.reset_vector
             && self.stable_reset == other.stable_reset
+            && self.unstable == other.unstable
+            && (self.stable.is_empty() || self.visible() == other.visible())
     }
 }
 

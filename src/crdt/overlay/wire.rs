@@ -34,7 +34,7 @@ impl<C: OverlayCells> Overlay<C> {
             unstable.value.iter().for_each(|value| C::encode_value(value, out));
         }
         if !self.stable.is_empty() {
-            self.visible.encode(out);
+            self.visible().encode(out);
         }
     }
 
@@ -63,7 +63,7 @@ impl<C: OverlayCells> Overlay<C> {
             overlay.add_received(position, tag, value);
         }
         if !stable.is_empty() {
-            overlay.visible = C::decode(from)?;
+            overlay.visible = C::decode(from)?.into();
         }
         overlay.seen.join(&seen);
         (overlay.stable, overlay.reset_vector, overlay.stable_reset) =

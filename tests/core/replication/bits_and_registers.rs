@@ -92,7 +92,7 @@ fn a_deletion_takes_away_what_it_had_seen_plain_or_not() {
     let mut only = Box::new([0; hll::REGISTERS]);
     let (register, rank) = hll::hash(b"new");
     only[usize::from(register)] = rank;
-    assert_eq!(texts(&mesh, b"h", 20_700), vec![Some(hll::of_ranks(&only, 3_000)); 3]);
+    assert_eq!(texts(&mesh, b"h", 20_700), vec![Some(hll::Registers::All(only).to_text(3_000)); 3]);
     mesh.run(20_700..40_000);
     assert!(all_is_plain(&mesh, 40_000));
     assert_eq!(texts(&mesh, b"k", 40_000), vec![Some(vec![0x30]); 3]);
@@ -151,7 +151,7 @@ fn two_sides_of_a_cut_come_together() {
         all[usize::from(register)] = rank.max(all[usize::from(register)]);
     }
     for node in [&a, &b] {
-        assert_eq!(text(node, b"h", 50_000), Some(hll::of_ranks(&all, 3_000)));
+        assert_eq!(text(node, b"h", 50_000), Some(hll::Registers::All(all.clone()).to_text(3_000)));
     }
     assert_eq!(a.keyspace.digests().root(0), b.keyspace.digests().root(0));
     assert_eq!([a.tombstones(50_000), b.tombstones(50_000)], [0, 0]);
@@ -171,7 +171,7 @@ fn merged_hyperloglogs_travel_packed_and_meet_in_their_union() {
     }
     let bytes: usize = (2_000..2_100).map(|ms| mesh.step(ms)).sum();
     assert!(bytes < 4 * 14_000, "{bytes} bytes for two writers with two peers each");
-    let union = vec![Some(hll::of_ranks(&ranks_of(0..150_000), 3_000)); 3];
+    let union = vec![Some(hll::Registers::All(ranks_of(0..150_000)).to_text(3_000)); 3];
     assert!(texts(&mesh, b"h", 2_100) == union);
     mesh.run(2_100..20_000);
     assert!(all_is_plain(&mesh, 20_000) && texts(&mesh, b"h", 20_000) == union);

@@ -222,7 +222,11 @@ fn registers_are_visible_only_over_a_hyperloglog() {
     registers.raise_registers(&write(1, 2), [(3, 4)]);
     let mut ranks = Box::new([0; hll::REGISTERS]);
     ranks[5] = 6;
-    set.set_string(&write(1, 1), &hll::of_ranks(&ranks, 3_000), Deadline::Keep);
+    set.set_string(
+        &write(1, 1),
+        &hll::Registers::All(ranks.clone()).to_text(3_000),
+        Deadline::Keep,
+    );
     ranks[3] = 4;
     let both = string(&merged(&[&set, &registers])).expect("a text");
     assert_eq!(hll::ranks(&both), Ok(ranks));

@@ -101,7 +101,7 @@ impl View {
         if self.bits.is_empty() && !self.ranks.is_empty() {
             let mut ranks = Box::new([0; hll::REGISTERS]);
             self.ranks.iter().for_each(|(at, rank)| ranks[usize::from(*at)] = *rank);
-            return Some(hll::of_ranks(&ranks, 3_000));
+            return Some(hll::Registers::All(ranks).to_text(3_000));
         }
         let mut string: Vec<u8> = self.base.map(|byte| vec![byte; 3]).unwrap_or_default();
         for (place, bit) in &self.bits {
