@@ -35,6 +35,7 @@ impl State {
                 (ShortStamp::new(self.created())?, positive(count.count.value())?)
             }
             State::String(string) => (ShortStamp::new(string.stamp())?, 0),
+            State::Brief { created, .. } => (*created, 0),
             _ => return None,
         };
         Some(State::Deleted(Deleted { created, added: added.to_le_bytes() }))

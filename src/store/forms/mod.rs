@@ -3,7 +3,7 @@
 //!
 //! - counters: `rising_counter`, `own_count`, `merged_count`, `based_count`, `packed_number`;
 //! - counters with a deadline: `expiring_count`;
-//! - strings: `stamped_string`, `growing_string`, `updated_string`;
+//! - strings: `stamped_string`, `brief_string`, `growing_string`, `updated_string`;
 //! - tombstones of both: `deleted`;
 //! - collections: `collection`, and `long_list` for long lists on a node without peers;
 //! - tombstones of collections: `emptied`;
@@ -26,6 +26,7 @@
 //! | the same with a deadline | 40, or 80 after a decrement here |
 //! | an integer that one node has set and then incremented | 40 |
 //! | a string | 8, and its bytes |
+//! | a string of 9 to 16 bytes without a deadline | 16 |
 //! | a string over 4 kB, or over 256 bytes and changed in place | 40, and its buffer |
 //! | a string that SET with XX has written in a cluster | 48, and its bytes |
 //! | a number from INCRBYFLOAT | 15 if it is short and has one writer, else about 50 |
@@ -38,6 +39,7 @@
 mod access_error;
 mod atomic_counter;
 mod based_count;
+mod brief_string;
 mod cached_cardinality;
 mod changed_parts;
 mod collection;

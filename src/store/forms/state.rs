@@ -1,6 +1,7 @@
 //! The forms in which an entry holds the state of its key.
 
 use super::based_count::BasedCount;
+use super::brief_string::BriefString;
 use super::counted::Counted;
 use super::deleted::{Deleted, DeletedString};
 use super::emptied::EmptiedMembers;
@@ -53,6 +54,8 @@ macro_rules! state {
             Packed(PackedNumber),
             /// A string of ordinary length that was set and never incremented.
             String(StampedString),
+            /// Such a string that needs no suffix, and fits into 16 bytes only without its stamp.
+            Brief { string: Box<BriefString>, created: ShortStamp },
             /// A string that is long or being appended to, with spare capacity.
             Growing(Box<GrowingString>),
             Updated(Box<UpdatedString>),
@@ -80,6 +83,7 @@ macro_rules! state {
                     State::Short { number: $form, .. } => $result,
                     State::Packed($form) => $result,
                     State::String($form) => $result,
+                    State::Brief { string: $form, .. } => $result,
                     State::Growing($form) => $result,
                     State::Updated($form) => $result,
                     State::Deleted($form) => $result,
@@ -188,6 +192,11 @@ impl State {
 
     /// The form of a string that was set.
     pub(crate) fn string(stamp: Stamp, string: &[u8]) -> State {
+        if let Some(brief) = BriefString::of(string)
+            && let Some(created) = ShortStamp::new(stamp)
+        {
+            return State::Brief { string: Box::new(brief), created };
+        }
         match string.len() <= StampedString::MAX_LEN {
             true => State::String(StampedString::new(stamp, string, &[])),
             false => State::Growing(Box::new(GrowingString::new(stamp, string.to_vec()))),
@@ -207,12 +216,13 @@ impl State {
         State::Whole(Box::new(Whole::new(key, NEVER_EXPIRES)))
     }
 
-    /// The stamp at which the counter was created, for forms that store it in the enum variant.
+    /// The stamp at which the counter or string was created, for forms that cannot tell it alone.
     pub(crate) fn created(&self) -> Stamp {
         match self {
             State::Rising { created, .. }
             | State::MergedRising { created, .. }
             | State::Short { created, .. }
+            | State::Brief { created, .. }
             | State::Merged { created, .. } => created.stamp(),
             State::ExpiringRising { count, deadline } => count.times(*deadline).created,
             State::ExpiringMerged { count, deadline } => count.times(*deadline).created,
@@ -224,6 +234,7 @@ impl State {
     pub(crate) fn only_string(&self) -> Option<&[u8]> {
         match self {
             State::String(string) => Some(string.bytes()),
+            State::Brief { string, .. } => Some(string.bytes()),
             State::Growing(string) => Some(string.bytes()),
             _ => None,
         }
@@ -261,6 +272,7 @@ impl State {
                 | State::Based(_)
                 | State::Short { .. }
                 | State::String(_)
+                | State::Brief { .. }
                 | State::Growing(_)
                 | State::Deleted(_)
         )

@@ -40,7 +40,7 @@ fn finding_expired_keys_takes_few_bytes_for_each_key() {
 #[test]
 fn the_deadline_of_a_string_needs_no_box() {
     let mut mesh = Mesh::new();
-    let (value, at_ms) = (b"a session", START_MS + 60_000);
+    let (value, at_ms) = (b"a session of a user", START_MS + 60_000);
     let check = |mesh: &mut Mesh, deadline_bytes: usize, expires_at_ms: Option<u64>| {
         assert_eq!(heap_bytes(mesh), [8 + value.len() + deadline_bytes; 3]);
         for node in 0..3 {
@@ -63,6 +63,23 @@ fn the_deadline_of_a_string_needs_no_box() {
     check(&mut mesh, 18, Some(at_ms + 3));
     open(&mesh, 0).set_string(key(), value, Deadline::Clear);
     check(&mut mesh, 0, None);
+}
+
+#[test]
+fn a_string_of_up_to_16_bytes_without_a_deadline_takes_16_bytes() {
+    let mut mesh = Mesh::new();
+    let check = |mesh: &mut Mesh, bytes: usize, value: &[u8]| {
+        assert_eq!(heap_bytes(mesh), [bytes; 3]);
+        for node in 0..3 {
+            assert_eq!(open(mesh, node).string(key()).ok().flatten().as_deref(), Some(value));
+        }
+    };
+    for value in [&b"123456789"[..], b"1800000000000", b"abcdefghijklmnop"] {
+        open(&mesh, 0).set_string(key(), value, Deadline::Clear);
+        check(&mut mesh, 16, value);
+        assert!(open(&mesh, 0).set_deadline(key(), Some(START_MS + 60_000)));
+        check(&mut mesh, 8 + value.len() + 16, value);
+    }
 }
 
 #[test]

@@ -132,12 +132,12 @@ impl Extras {
 
     /// Stores the deadline in the suffix of a string: its time, its stamp and its writer. The
     /// suffix ends early if the rest is as in the string, which it is after SET with an expiry.
-    fn store_in(&self, string: &mut StampedString) {
+    fn store_in(&self, string: &mut State) {
         let (len, writer) = match self.deadline_writer {
             DeadlineWriter::Writer if self.deadline == StampedDeadline::default() => {
                 return string.set_suffix(&[]);
             }
-            DeadlineWriter::Writer if self.deadline.stamp == string.stamp() => {
+            DeadlineWriter::Writer if Some(self.deadline.stamp) == string.string_stamp() => {
                 return string.set_suffix(&self.deadline.ms.to_le_bytes());
             }
             DeadlineWriter::Writer => (16, [0; 2]),
@@ -179,10 +179,26 @@ impl State {
         }
     }
 
+    /// Replaces the suffix of a string. Only a string without one can be [`State::Brief`].
+    #[inline]
+    fn set_suffix(&mut self, suffix: &[u8]) {
+        match self {
+            State::String(string) if suffix.is_empty() && !string.suffix().is_empty() => {
+                *self = State::string(string.stamp(), string.bytes());
+            }
+            State::String(string) => string.set_suffix(suffix),
+            State::Brief { string, created } if !suffix.is_empty() => {
+                *self = State::String(StampedString::new(created.stamp(), string.bytes(), suffix));
+            }
+            _ => {}
+        }
+    }
+
     /// The stamp of the SET on which the state is based, even if that string is deleted by now.
     fn string_stamp(&self) -> Option<Stamp> {
         match self {
             State::String(string) => Some(string.stamp()),
+            State::Brief { created, .. } => Some(created.stamp()),
             State::Based(count) => Some(count.base_stamp),
             State::Short { number, created } => number.has_base().then(|| created.stamp()),
             State::Packed(number) => number.base_stamp(),
@@ -249,12 +265,12 @@ impl StateAndExtras {
     /// Replaces the state and the extras. A box is used again if it has the right size.
     fn put(&mut self, extras: Extras, mut state: State) {
         let mut rest = extras;
-        if let State::String(string) = &mut state {
+        if matches!(state, State::String(_) | State::Brief { .. }) {
             let is_inline = extras.tombstones == TombstoneCycles::default()
                 && extras.id == CompactId::default()
                 && self.superseded().is_none();
             let stored = if is_inline { std::mem::take(&mut rest) } else { Extras::default() };
-            stored.store_in(string);
+            stored.store_in(&mut state);
         } else if state.can_hold_times() {
             match extras.counter_times(state.created()) {
                 Some(times) if self.superseded().is_none() => {
