@@ -72,8 +72,10 @@ def check_tables(programs: Programs, report: Report) -> None:
 
 def run_family(sides: list[Side], setup: Setup, family: Family, data: Data, report: Report) -> None:
     for side in sides:
+        # FLUSHALL spares the writes that its node has not received yet.
+        side.replicate()
         side.servers[0].admin.call("FLUSHALL")
-        side.prepare()
+        side.replicate()
     fill_all(sides, family.fills, data)
     for job in family.jobs:
         if setup in job.setups and report.wants(name := f"{setup}/{family.name}/{job.title}"):

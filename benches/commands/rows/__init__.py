@@ -5,7 +5,8 @@ from .shapes import SHAPES
 
 __all__ = ["FAMILIES", "SHAPES", "UNTIMED"]
 
-MODULES = [applications, counting, routes, strings, keys, hashes, sets, sorted_sets, lists, streams, scripting, pubsub, server, cluster]
+# `scripting` comes last, because it flushes the scripts, and `--check` runs all families on the same servers.
+MODULES = [applications, counting, routes, strings, keys, hashes, sets, sorted_sets, lists, streams, pubsub, server, cluster, scripting]
 FAMILIES = [family for module in MODULES for family in module.FAMILIES]
 
 # The commands that cannot be repeated.
