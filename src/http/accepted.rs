@@ -6,7 +6,7 @@ use super::inputs::{Given, Inputs};
 use super::parameters::Query;
 use axum::body::{Body, Bytes, HttpBody};
 use axum::extract::{DefaultBodyLimit, FromRequest, FromRequestParts, Request};
-use axum::http::{HeaderMap, Method, StatusCode, header};
+use axum::http::{HeaderMap, HeaderName, Method, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::Response;
 use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
@@ -16,7 +16,7 @@ use std::fmt;
 
 /// Maximum size of a request's body. The longest valid body has only a few numbers.
 const BODY_BYTES_MAX: usize = 4 << 10;
-const TOKEN: &str = "idempotency-key";
+static TOKEN: HeaderName = HeaderName::from_static("idempotency-key");
 const NO_TOKEN: &str = "this request takes no `Idempotency-Key`";
 /// Proxies forward the headers of the clients that they limit.
 const NO_TOKEN_FOR_LIMITS: &str = "this request takes no `Idempotency-Key`, because a client that \
@@ -140,7 +140,7 @@ impl Accepted {
 
     /// Returns the request's `Idempotency-Key`.
     fn token(self, headers: &HeaderMap) -> Result<Option<Vec<u8>>, Failure> {
-        let tokens: Vec<_> = headers.get_all(TOKEN).iter().collect();
+        let tokens: Vec<_> = headers.get_all(&TOKEN).iter().collect();
         let similar = || headers.keys().find(|name| name.as_str().contains("idempoten"));
         let reason = match (&tokens[..], self.token_refusal) {
             ([], _) => match similar() {

@@ -15,7 +15,7 @@ use super::routes::{App, HttpClient};
 use axum::extract::{FromRequestParts, Request};
 use axum::http::request::Parts;
 use axum::http::uri::Authority;
-use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use axum::response::Response;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
@@ -36,6 +36,8 @@ const ALLOWED_HEADERS: HeaderValue =
 const EXPOSED_HEADERS: HeaderValue =
     HeaderValue::from_static("ratelimit, ratelimit-policy, retry-after");
 const ALLOWED_METHODS: HeaderValue = HeaderValue::from_static("GET, POST, PUT, DELETE");
+static FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
+static FETCH_MODE: HeaderName = HeaderName::from_static("sec-fetch-mode");
 
 /// A user's name and password; `None` for the default user without a password.
 pub(crate) type Credentials = Option<(Vec<u8>, Vec<u8>)>;
@@ -108,7 +110,7 @@ pub(crate) fn check(
 /// no `Origin`.
 fn is_embedded(headers: &HeaderMap) -> bool {
     let is = |name, value: &str| headers.get(name).is_some_and(|found| found == value);
-    is("sec-fetch-site", "cross-site") && !is("sec-fetch-mode", "navigate")
+    is(&FETCH_SITE, "cross-site") && !is(&FETCH_MODE, "navigate")
 }
 
 /// Adds the CORS headers that let a page of this origin read the response.

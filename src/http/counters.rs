@@ -25,12 +25,14 @@ pub(crate) async fn get(
     mut commands: Commands,
 ) -> Result<Response, Failure> {
     let key = name(key);
-    let value = match commands.connection.call(&[b"GET", key.as_bytes()]).await? {
+    let requests: [&[&[u8]]; 2] = [&[b"GET", key.as_bytes()], &[b"PTTL", key.as_bytes()]];
+    let [value, ttl] = commands.connection.call_both(requests).await?;
+    let value = match value? {
         Reply::Null => return Ok(counted(&key, &0.into(), None)),
         Reply::Bulk(text) => Count::parse(&text)?,
         other => return Err(unexpected(&other)),
     };
-    let ttl_ms = match time_left_ms(&mut commands.connection, &key).await {
+    let ttl_ms = match ttl.and_then(time_left_ms) {
         // A user who may run only GET still gets the value.
         Err(failure) if failure.status == StatusCode::FORBIDDEN => None,
         ttl_ms => ttl_ms?,
@@ -38,12 +40,9 @@ pub(crate) async fn get(
     Ok(counted(&key, &value, ttl_ms))
 }
 
-/// Returns the milliseconds until a counter that has just been seen expires, if it has an expiry.
-async fn time_left_ms(
-    connection: &mut InternalConnection,
-    key: &str,
-) -> Result<Option<i64>, Failure> {
-    let ttl_ms = connection.integer(&[b"PTTL", key.as_bytes()]).await?;
+/// Reads the reply of PTTL for a counter that has just been seen; `None` if it has no expiry.
+fn time_left_ms(reply: Reply) -> Result<Option<i64>, Failure> {
+    let Reply::Integer(ttl_ms) = reply else { return Err(unexpected(&reply)) };
     Ok((ttl_ms != -1).then_some(ttl_ms.max(0)))
 }
 
@@ -118,7 +117,10 @@ async fn count(
         Increment { key, direction, ttl_s, is_linearizable }.run(inputs, connection).await?;
     // The counter has been incremented, so the request must not fail any more.
     let ttl_ms = match ttl_s {
-        Some(_) => time_left_ms(connection, key).await.unwrap_or_default(),
+        Some(_) => {
+            let ttl = connection.call(&[b"PTTL", key.as_bytes()]).await;
+            ttl.and_then(time_left_ms).unwrap_or_default()
+        }
         None => None,
     };
     Ok(counted(key, &value, ttl_ms))

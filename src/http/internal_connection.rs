@@ -86,10 +86,17 @@ impl InternalConnection {
 
     /// Runs a command. An error reply becomes a [`Failure`].
     pub(crate) async fn call(&mut self, words: &[&[u8]]) -> Result<Reply, Failure> {
-        let mut sent = Vec::with_capacity(USUAL_BYTES);
-        self.encode(words, &mut sent);
-        self.send(&sent).await?;
+        self.send(&self.encode([words])).await?;
         self.reply().await
+    }
+
+    /// Runs two commands that are sent together, so that they are also forwarded together.
+    pub(crate) async fn call_both(
+        &mut self,
+        requests: [&[&[u8]]; 2],
+    ) -> Result<[Result<Reply, Failure>; 2], Failure> {
+        self.send(&self.encode(requests)).await?;
+        Ok([self.reply().await, self.reply().await])
     }
 
     /// Runs commands that are sent together. The first error reply becomes a [`Failure`].
@@ -97,8 +104,7 @@ impl InternalConnection {
         &mut self,
         requests: &[Vec<&[u8]>],
     ) -> Result<Vec<Reply>, Failure> {
-        let mut sent = Vec::new();
-        requests.iter().for_each(|words| self.encode(words, &mut sent));
+        let sent = self.encode(requests.iter().map(Vec::as_slice));
         self.send(&sent).await?;
         let mut replies = Vec::with_capacity(requests.len());
         while replies.len() < requests.len() {
@@ -107,13 +113,16 @@ impl InternalConnection {
         Ok(replies)
     }
 
-    /// Appends a request to `sent`.
-    fn encode(&self, words: &[&[u8]], sent: &mut Vec<u8>) {
-        let mut writer = ReplyWriter::new(sent, Protocol::Resp2);
-        match self.synced_ms.as_ref().filter(|_| !words.starts_with(&[b"HELLO"])) {
-            Some(ms) => writer.request(&[&[b"SYNCED", ms.as_bytes()], words].concat()),
-            None => writer.request(words),
+    fn encode<'w>(&self, requests: impl IntoIterator<Item = &'w [&'w [u8]]>) -> Vec<u8> {
+        let mut sent = Vec::with_capacity(USUAL_BYTES);
+        let mut writer = ReplyWriter::new(&mut sent, Protocol::Resp2);
+        for words in requests {
+            match self.synced_ms.as_ref().filter(|_| !words.starts_with(&[b"HELLO"])) {
+                Some(ms) => writer.request(&[&[b"SYNCED", ms.as_bytes()], words].concat()),
+                None => writer.request(words),
+            }
         }
+        sent
     }
 
     async fn send(&mut self, sent: &[u8]) -> io::Result<()> {

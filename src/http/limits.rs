@@ -6,7 +6,7 @@ use super::internal_connection::{InternalConnection, unexpected};
 use super::json::encode;
 use super::parameters::Path;
 use super::routes::Commands;
-use axum::http::{HeaderValue, StatusCode, header};
+use axum::http::{HeaderName, HeaderValue, StatusCode, header};
 use axum::response::Response;
 use headcount_client::Reply;
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
@@ -14,6 +14,8 @@ use serde::Serialize;
 
 /// What a quoted string in a header field cannot contain.
 const UNQUOTED: &AsciiSet = &CONTROLS.add(b'"').add(b'\\').add(b'%');
+static POLICY: HeaderName = HeaderName::from_static("ratelimit-policy");
+static REMAINING: HeaderName = HeaderName::from_static("ratelimit");
 
 /// The arguments of LIMIT.
 struct LimitRequest<'a> {
@@ -104,8 +106,9 @@ impl<'a> LimitRequest<'a> {
     ) -> Result<Answer, Failure> {
         let (max, seconds, by) =
             (self.max.to_string(), self.seconds.to_string(), self.by.to_string());
-        let mut words = vec![b"LIMIT", self.key.as_bytes(), max.as_bytes(), seconds.as_bytes()];
-        words.extend([b"BY", by.as_bytes()]);
+        let key = self.key.as_bytes();
+        let mut words =
+            vec![b"LIMIT", key, max.as_bytes(), seconds.as_bytes(), b"BY", by.as_bytes()];
         if let Some(id) = &self.id {
             words.extend([b"ID", id.as_slice()]);
         }
@@ -156,15 +159,15 @@ impl<'a> LimitRequest<'a> {
         let status = if is_refused { StatusCode::TOO_MANY_REQUESTS } else { StatusCode::OK };
         let mut response =
             encode(status, &Outcome { free_ms, key: self.key, left, retry_ms, taken });
-        let mut put = |field, value: String| {
+        let mut put = |field: &HeaderName, value: String| {
             let value = HeaderValue::try_from(value);
             value.ok().and_then(|value| response.headers_mut().insert(field, value))
         };
         let name = utf8_percent_encode(self.key, UNQUOTED);
-        put("ratelimit-policy", format!("\"{name}\";q={};w={}", self.max, self.seconds.ceil()));
-        put("ratelimit", format!("\"{name}\";r={left};t={more_left_s}"));
+        put(&POLICY, format!("\"{name}\";q={};w={}", self.max, self.seconds.ceil()));
+        put(&REMAINING, format!("\"{name}\";r={left};t={more_left_s}"));
         if let Some(retry_ms) = retry_ms.filter(|_| is_refused) {
-            put(header::RETRY_AFTER.as_str(), whole_seconds(retry_ms).to_string());
+            put(&header::RETRY_AFTER, whole_seconds(retry_ms).to_string());
         }
         response
     }

@@ -3,9 +3,11 @@
 use super::error::Failure;
 use axum::extract::Path;
 use axum::http::request::Parts;
-use axum::http::{HeaderValue, Method, StatusCode, header};
+use axum::http::{HeaderName, HeaderValue, Method, StatusCode, header};
 use axum::response::{Html, IntoResponse, Response};
 
+/// The header by which the dashboard marks its requests.
+pub(crate) static REQUESTED_WITH: HeaderName = HeaderName::from_static("x-requested-with");
 const DASHBOARD: &str = include_str!("dashboard/index.html");
 const STYLE: &str = "text/css; charset=utf-8";
 const SCRIPT: &str = "text/javascript; charset=utf-8";
@@ -60,11 +62,14 @@ pub(crate) fn avoid_dialog(response: &mut Response) {
 /// Whether a request only watches the server: it is for a path that exists for this, or the
 /// dashboard reads a key by it.
 pub(crate) fn is_polling(request: &Parts) -> bool {
+    if request.method != Method::GET {
+        return false;
+    }
     let first = request.uri.path().split('/').nth(1).unwrap_or_default();
-    let is_dashboard = request.headers.get("x-requested-with").is_some_and(|it| it == "dashboard");
+    let is_dashboard = request.headers.get(&REQUESTED_WITH).is_some_and(|it| it == "dashboard");
     let paths = ["overview", "problems", "nodes", "slowlog", "keys"];
     let is_load = request.uri.path() == "/history";
-    request.method == Method::GET && (is_dashboard || is_load || paths.contains(&first))
+    is_dashboard || is_load || paths.contains(&first)
 }
 
 pub(crate) async fn openapi() -> Response {

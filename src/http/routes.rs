@@ -121,7 +121,7 @@ pub(crate) async fn respond(
     mut request: Request,
 ) -> Response {
     client.activity.note();
-    let is_dashboard = request.headers().contains_key("x-requested-with");
+    let is_dashboard = request.headers().contains_key(&pages::REQUESTED_WITH);
     let mut origin = None;
     if !matches!(request.uri().path(), "/health" | "/ready") {
         match access::check(app, &client, &request) {
