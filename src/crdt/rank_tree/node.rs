@@ -60,11 +60,20 @@ impl TreeEdges {
 }
 
 impl<K> TreeNode<K> {
+    /// The heap bytes of the node and those below. For a wide node above inner nodes, they are
+    /// estimated from a few of its children.
     pub(crate) fn heap_bytes(&self) -> usize {
+        const SAMPLE: usize = 4;
         match self {
             TreeNode::Leaf(keys) => keys.capacity() * size_of::<K>(),
             TreeNode::Inner(children) => {
-                let below: usize = children.iter().map(|child| child.node.heap_bytes()).sum();
+                let is_high =
+                    children.first().is_some_and(|it| matches!(it.node, TreeNode::Inner(_)));
+                let step = if is_high { children.len().div_ceil(SAMPLE) } else { 1 };
+                let sample = children.iter().step_by(step);
+                let bytes: usize = sample.clone().map(|child| child.node.heap_bytes()).sum();
+                let keys: usize = sample.map(|child| child.len).sum();
+                let below = (bytes as u128 * self.len() as u128 / keys.max(1) as u128) as usize;
                 children.capacity() * size_of::<Child<K>>() + below
             }
         }
