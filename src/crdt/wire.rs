@@ -55,9 +55,8 @@ impl Encoder {
     }
 
     /// Begins a short record that never leaves this process. It omits `base_ms`, and names each
-    /// replica by its [`ReplicaIndex`].
-    pub(crate) fn in_memory(base_ms: u64) -> Encoder {
-        let out = Vec::with_capacity(128);
+    /// replica by its [`ReplicaIndex`]. The record is appended to `out`.
+    pub(crate) fn in_memory(base_ms: u64, out: Vec<u8>) -> Encoder {
         Encoder {
             out,
             base_ms,

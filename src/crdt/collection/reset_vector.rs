@@ -60,7 +60,7 @@ impl<V: Value> Collection<V> {
         if self.series.may_have_covered(&vector)
             || !self.members.is_empty() && self.members.may_have_covered(&vector)
         {
-            if !V::Series::EXISTS && self.len() > MEMBERS_MAX {
+            if !V::Series::EXISTS && (!V::COUNTS || self.len() > MEMBERS_MAX) {
                 self.delete_table(&vector, gc_cycle);
             }
             let is_touched = |it: &Member<V>| it.deletable_dots().any(|tag| vector.includes(tag));

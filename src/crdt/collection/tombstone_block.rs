@@ -9,7 +9,7 @@ use super::wire::{decode_member, encode_member};
 use super::{Tombstone, Value};
 use crate::GcCycle;
 use crate::wire::{Decoder, Encoder};
-use headcount_base::codec::{Malformed, Reader, put_bytes};
+use headcount_base::codec::{Malformed, Reader, put_bytes, varint_len, write_varint};
 use headcount_base::{Scratch, prefetch};
 use std::ops::Range;
 
@@ -81,14 +81,17 @@ impl TombstoneBlock {
         self.locate(position, name).ok().map(|(_, record)| record)
     }
 
-    /// Adds a tombstone, or replaces that of the same member. Returns whether it is new.
+    /// Adds a tombstone, or replaces that of the same member. Returns whether it is new. A block
+    /// that `is_only` one of its collection may have spare capacity.
     pub(super) fn insert<V: Value>(
         &mut self,
         (position, name): (u32, &[u8]),
         Tombstone { member, gc_cycle }: &Tombstone<V>,
         base_ms: u64,
+        is_only: bool,
     ) -> bool {
-        let (mut body, has_dots) = (Encoder::in_memory(base_ms), !member.dots().is_empty());
+        let (mut scratch, has_dots) = (Scratch::new(), !member.dots().is_empty());
+        let mut body = Encoder::in_memory(base_ms, std::mem::take(&mut *scratch));
         body.varint(u64::from(gc_cycle.0) << 1 | u64::from(has_dots));
         if has_dots {
             encode_member(&mut body, name, member);
@@ -96,17 +99,23 @@ impl TombstoneBlock {
             body.bytes(name);
             member.value.encode(&mut body);
         }
-        let (body, mut record) = (body.finish(), Scratch::new());
-        debug_assert_eq!(TombstoneRecord { position, body: &body }.decode(base_ms).member, *member);
-        record.extend_from_slice(&position.to_le_bytes());
-        put_bytes(&mut record, &body);
+        *scratch = body.finish();
+        let body = scratch.as_slice();
+        debug_assert_eq!(TombstoneRecord { position, body }.decode(base_ms).member, *member);
         let old = self.locate(position, name).map_or_else(|at| at..at, |(range, _)| range);
-        let (before, end) = (self.len(), old.start + record.len());
-        let len = before - old.len() + record.len();
-        self.bytes.reserve_exact(len.saturating_sub(before));
+        let head_len = size_of::<u32>() + varint_len(body.len() as u64);
+        let (before, end) = (self.len(), old.start + head_len + body.len());
+        let len = before - old.end + end;
+        if len > self.bytes.capacity() {
+            let doubled = if is_only { (2 * len).min(BYTES_MAX) } else { 0 };
+            self.bytes.reserve_exact(len.max(doubled) - before);
+        }
         self.bytes.resize(len.max(before), 0);
         self.bytes.copy_within(old.end..before, end);
-        self.bytes[old.start..end].copy_from_slice(&record);
+        let (head, rest) = self.bytes[old.start..end].split_at_mut(head_len);
+        head[..size_of::<u32>()].copy_from_slice(&position.to_le_bytes());
+        write_varint(&mut head[size_of::<u32>()..], body.len() as u64);
+        rest.copy_from_slice(body);
         self.bytes.truncate(len);
         self.note(*gc_cycle);
         old.is_empty()

@@ -170,7 +170,9 @@ impl<V: Value> TombstoneMap<V> {
         let new = || Blocks { base_ms: tombstone.member.max_stamp().ms(), ..Blocks::default() };
         let blocks = self.blocks.get_or_insert_with(|| new().into());
         let (base_ms, position) = (blocks.base_ms, scan_position(name));
-        let is_new = blocks.edit(position, |it| it.insert((position, name), tombstone, base_ms));
+        let is_only = blocks.others.is_empty();
+        let is_new =
+            blocks.edit(position, |it| it.insert((position, name), tombstone, base_ms, is_only));
         blocks.count += usize::from(is_new);
     }
 
