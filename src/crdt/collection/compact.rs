@@ -96,10 +96,29 @@ impl<V: Value> Compact<V> {
         }
     }
 
-    /// Prepares for this many new members, if they are too many to be packed.
-    pub fn reserve(&mut self, more: usize) {
-        if V::IS_MAP && more > V::PACKED_MAX {
-            self.full_mut().members.reserve(more);
+    /// Writes members with their deadlines, with the same result as [`Compact::change`] for each. A
+    /// new collection is built at once. `added` gets the name of each new member.
+    pub fn change_all<'m, T>(
+        &mut self,
+        write: &Write,
+        mut members: impl Iterator<Item = (&'m [u8], T, Option<u64>)>,
+        edit: impl Fn(&mut V, &T),
+        mut added: impl FnMut(&'m [u8]),
+    ) {
+        let first: Vec<_> = members.by_ref().take(V::PACKED_MAX + 1).collect();
+        if matches!(self, Compact::Packed(packed) if packed.has_no_header())
+            && let Some(packed) = Packed::of_new(write, &first, &edit)
+        {
+            *self = Compact::Packed(packed);
+            return first.iter().for_each(|(name, ..)| added(name));
+        }
+        if V::IS_MAP && first.len() > V::PACKED_MAX {
+            self.full_mut().members.reserve(first.len() + members.size_hint().0);
+        }
+        for (name, given, at_ms) in first.into_iter().chain(members) {
+            if self.change(write, name, MemberDeadline::Set(at_ms), |value| edit(value, &given)) {
+                added(name);
+            }
         }
     }
 

@@ -3,8 +3,9 @@
 use super::layout::body::PackedDot;
 use super::layout::packed::{BLOCK_BYTES_MAX, Found, ONE_REMOVAL, REMOVALS, REWRITTEN};
 use super::layout::record;
-use super::{MemberDeadline, MemberRemoval, Packed, Sequence, Structured, Value};
+use super::{Member, MemberDeadline, MemberRemoval, Packed, Sequence, Structured, Value};
 use crate::{Tombstones, Write};
+use headcount_base::hash::hash_name;
 use headcount_base::{Replica, Scratch, Stamp};
 
 impl<V: Value> Packed<V> {
@@ -34,6 +35,30 @@ impl<V: Value> Packed<V> {
         let position = upserted.map_err(|member| member.value)?;
         me.inspect(|me| self.note_written(*me, write.stamp(), position));
         Ok(is_new)
+    }
+
+    /// A new map with these members and their deadlines, whose values `edit` writes. Returns `None`
+    /// if they cannot be packed, or if a name may occur twice.
+    pub(super) fn of_new<T>(
+        write: &Write,
+        members: &[(&[u8], T, Option<u64>)],
+        edit: impl Fn(&mut V, &T),
+    ) -> Option<Packed<V>> {
+        (V::IS_MAP && (1..=V::PACKED_MAX).contains(&members.len())).then_some(())?;
+        let mut hashes: Vec<u64> = members.iter().map(|(name, ..)| hash_name(name)).collect();
+        hashes.sort_unstable();
+        hashes.is_sorted_by(|one, next| one < next).then_some(())?;
+        let (mut packed, mut records) = (Packed::default(), Scratch::new());
+        let (me, header) = (packed.begin_write(write)?, packed.header());
+        for (name, given, at_ms) in members {
+            let mut member = Member::default();
+            member.write(write, MemberDeadline::Set(*at_ms), false, |value| edit(value, given));
+            record::append(&mut records, name, &member, &header)?;
+            packed.note_deadline(member.deadline_ms());
+        }
+        packed.fill(&records, members.len());
+        packed.note_written(me, write.stamp(), None);
+        Some(packed)
     }
 
     /// Implements [`Compact::overwrite`](super::Compact::overwrite).

@@ -6,9 +6,11 @@ use crate::wire::flag_if;
 use crate::{PackedValue, Packer, ReplicaMap, Unpacker};
 use either::Either;
 use headcount_base::codec::Reader;
+use headcount_base::number::parse_u64;
 use headcount_base::{Replica, Tag};
 
-/// The kind of a score that was written with the member's latest dot.
+/// The kind of a score that was written with the member's latest dot. It has no bytes if the name
+/// is the same number, as in a sliding window of timestamps.
 const WRITTEN: u8 = 0;
 /// The kind of a score that is preceded by the tag of its write.
 const TAGGED: u8 = 1;
@@ -32,7 +34,9 @@ impl Score {
     pub(super) fn pack_form(&self, out: &mut Packer<'_>) -> Option<u8> {
         match &self.0 {
             ScoreForm::Written { tag, score } if *tag == out.latest => {
-                out.number(*score);
+                if score_in(out.name).is_none_or(|it| it.to_bits() != score.to_bits()) {
+                    out.number(*score);
+                }
                 Some(WRITTEN)
             }
             ScoreForm::Written { tag, score } => {
@@ -54,7 +58,10 @@ impl Score {
         let mut reader = from.reader();
         let tag = match from.value.kind {
             SHARED => return Score(ScoreForm::Shared(unpack_shares(from))),
-            WRITTEN => from.latest,
+            WRITTEN => {
+                let (tag, score) = (from.latest, Score::of_packed(from.value));
+                return Score(ScoreForm::Written { tag, score });
+            }
             _ => from.tag(&mut reader),
         };
         if from.value.kind != COUNTED {
@@ -74,6 +81,9 @@ impl Score {
     /// The visible score in a packed sorted set.
     #[inline]
     pub fn of_packed(score: PackedValue<'_>) -> f64 {
+        if score.bytes.is_empty() {
+            return score_in(score.name).unwrap_or_default();
+        }
         if score.kind == WRITTEN {
             return PackedValue::read_number(Reader::new(score.bytes));
         }
@@ -86,6 +96,13 @@ impl Score {
         }
         PackedValue::read_number(reader)
     }
+}
+
+/// The number that a name is, if it has only digits.
+#[inline]
+fn score_in(name: &[u8]) -> Option<f64> {
+    name.first().filter(|first| first.is_ascii_digit())?;
+    parse_u64(name).map(|whole| whole as f64)
 }
 
 /// Writes the visible score, then for each replica its base and its counter cell, each with its

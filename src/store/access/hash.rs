@@ -11,6 +11,7 @@ use headcount_base::Replica;
 use headcount_base::decimal::Decimal;
 use headcount_crdt::MembersView;
 use headcount_crdt::{Field, MemberDeadline, StringParts};
+use std::ops::Deref;
 
 /// A hash as a reader sees it.
 pub type HashView<'a> = MembersView<'a, Field>;
@@ -46,6 +47,14 @@ impl Entry {
 }
 
 impl HashEdit<'_> {
+    /// Gives a key that has just been deleted these fields with their values and deadlines.
+    pub(super) fn fill<'m>(
+        &mut self,
+        fields: impl Iterator<Item = (&'m [u8], impl Deref<Target = [u8]>, Option<u64>)>,
+    ) {
+        self.add_all(fields, |field, tag, value| field.write(tag, value));
+    }
+
     /// HSET: returns whether the field is new.
     pub fn set(&mut self, name: &[u8], value: &[u8], deadline: MemberDeadline) -> bool {
         self.changed = true;

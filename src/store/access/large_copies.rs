@@ -10,7 +10,7 @@ use super::value_snapshot::{Copies, deadlines};
 use crate::forms::Entry;
 use crate::key::KeyRef;
 use crate::scope::Notice;
-use headcount_crdt::{Field, Kind, MemberDeadline, Score, StreamPart};
+use headcount_crdt::{Field, Kind, Score, StreamPart};
 
 /// The number of members beyond which a collection is large.
 const SMALL_MAX: usize = 10_000;
@@ -56,10 +56,7 @@ impl Copies<'_, '_> {
         let members = source.members::<()>(self.keys.now_ms).ok()??;
         let deadline = deadlines(&members);
         self.keys.fill::<()>(to, notice, |set| {
-            set.reserve(members.len());
-            members
-                .iter()
-                .for_each(|name| _ = set.insert(name, MemberDeadline::Set(deadline(name))));
+            set.fill(members.iter().map(|name| (name, deadline(name))));
         })
     }
 
@@ -67,10 +64,7 @@ impl Copies<'_, '_> {
         let members = source.members::<Field>(self.keys.now_ms).ok()??;
         let deadline = deadlines(&members);
         self.keys.fill::<Field>(to, notice, |hash| {
-            hash.reserve(members.len());
-            for (name, value) in members.fields() {
-                hash.set(name, &value, MemberDeadline::Set(deadline(name)));
-            }
+            hash.fill(members.fields().map(|(name, value)| (name, value, deadline(name))));
         })
     }
 
@@ -78,10 +72,8 @@ impl Copies<'_, '_> {
         let members = source.members::<Score>(self.keys.now_ms).ok()??;
         let deadline = deadlines(&members);
         self.keys.fill::<Score>(to, notice, |set| {
-            set.reserve(members.len());
-            for (name, score) in members.range(0..members.len()) {
-                set.write_until(name, score, MemberDeadline::Set(deadline(name)));
-            }
+            let scores = members.range(0..members.len());
+            set.fill(scores.map(|(name, score)| (name, score, deadline(name))));
         })
     }
 

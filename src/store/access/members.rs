@@ -4,7 +4,7 @@ use crate::forms::{AccessError, Entry, PARTLY_DIRTY, State, StoredType};
 use crate::key::KeyRef;
 use crate::scope::{Edited, Keys, LoggedRemovals, MemberHooks, Notice, Written};
 use crate::table::RemovalProver;
-use headcount_base::Replica;
+use headcount_base::{Replica, Tag};
 use headcount_crdt::{Compact, Deadline, Key, Kind, MemberDeadline, MembersView, Value, Write};
 
 /// Whether `Keys::edit_members` creates a key that does not exist.
@@ -237,10 +237,23 @@ impl<'e, V: Value> MembersEdit<'e, V> {
         Some((value, deadline.given(Some(known))))
     }
 
-    /// Prepares for this many new members.
-    pub(super) fn reserve(&mut self, more: usize) {
-        if let EditTarget::Members(members) = &mut self.target {
-            members.reserve(more);
+    /// Fills a key that has just been deleted: adds members with their deadlines. `edit` writes the
+    /// given value with a tag.
+    pub(super) fn add_all<'m, T>(
+        &mut self,
+        members: impl Iterator<Item = (&'m [u8], T, Option<u64>)>,
+        edit: impl Fn(&mut V, Tag, &T),
+    ) {
+        let (tag, hooks) = (self.write.tag, self.hooks);
+        let edit = |value: &mut V, given: &T| edit(value, tag, given);
+        if let EditTarget::Members(all) = &mut self.target {
+            return all.change_all(&self.write, members, edit, |name| {
+                self.changed = true;
+                hooks.inspect(|hooks| hooks.note(name, || false));
+            });
+        }
+        for (name, given, at_ms) in members {
+            self.change(name, MemberDeadline::Set(at_ms), |value| edit(value, &given));
         }
     }
 

@@ -51,15 +51,17 @@ impl Keys<'_> {
         members: impl Iterator<Item = (&'m [u8], Option<u64>)>,
     ) -> bool {
         let exists = self.exists(key).unwrap_or(false);
-        self.refill::<()>(key, Notice::replacing(exists), |set| {
-            set.reserve(members.size_hint().0);
-            members.for_each(|(name, at_ms)| _ = set.insert(name, MemberDeadline::Set(at_ms)));
-        });
+        self.refill::<()>(key, Notice::replacing(exists), |set| set.fill(members));
         exists
     }
 }
 
 impl SetEdit<'_> {
+    /// Gives a key that has just been deleted these members with their deadlines.
+    pub(super) fn fill<'m>(&mut self, members: impl Iterator<Item = (&'m [u8], Option<u64>)>) {
+        self.add_all(members.map(|(name, at_ms)| (name, (), at_ms)), |(), _, ()| {});
+    }
+
     /// Adds a member; returns whether it is new.
     pub fn insert(&mut self, member: &[u8], deadline: MemberDeadline) -> bool {
         let is_new = match &mut self.target {

@@ -61,12 +61,7 @@ impl Keys<'_> {
         members: impl Iterator<Item = (&'m [u8], f64, Option<u64>)>,
     ) -> bool {
         let exists = self.exists(key).unwrap_or(false);
-        self.refill::<Score>(key, Notice::replacing(exists), |set| {
-            set.reserve(members.size_hint().0);
-            for (name, score, at_ms) in members {
-                set.write_until(name, score, MemberDeadline::Set(at_ms));
-            }
-        });
+        self.refill::<Score>(key, Notice::replacing(exists), |set| set.fill(members));
         exists
     }
 }
@@ -117,6 +112,11 @@ impl AnySet<'_> {
 }
 
 impl SortedEdit<'_> {
+    /// Gives a key that has just been deleted these members with their scores and deadlines.
+    pub(super) fn fill<'m>(&mut self, members: impl Iterator<Item = (&'m [u8], f64, Option<u64>)>) {
+        self.add_all(members, |value, tag, score| value.write(tag, *score));
+    }
+
     /// The score of a member; `None` if there is no such member.
     pub fn score(&self, member: &[u8]) -> Option<f64> {
         match &self.target {
@@ -127,19 +127,12 @@ impl SortedEdit<'_> {
 
     /// ZADD: sets the score of a member. An existing member keeps its deadline.
     pub fn write(&mut self, member: &[u8], score: f64) {
-        self.write_until(member, score, MemberDeadline::Keep);
+        self.write_by(ScoreRule::Replace, member, score);
     }
 
     /// As [`SortedEdit::write`], with a rule for concurrent writes. All members must know it.
     pub fn write_by(&mut self, rule: ScoreRule, member: &[u8], score: f64) {
-        self.put_score(rule, member, score, MemberDeadline::Keep);
-    }
-
-    pub(super) fn write_until(&mut self, member: &[u8], score: f64, deadline: MemberDeadline) {
-        self.put_score(ScoreRule::Replace, member, score, deadline);
-    }
-
-    fn put_score(&mut self, rule: ScoreRule, member: &[u8], score: f64, deadline: MemberDeadline) {
+        let deadline = MemberDeadline::Keep;
         let dropped = self.drop_counts(member, deadline);
         let (mut known, deadline) = dropped.map_or((None, deadline), |(it, kept)| (it.get(), kept));
         let write = &self.write;

@@ -137,19 +137,15 @@ impl Copies<'_, '_> {
                 self.keys.put_list(key, notice, elements.iter().map(Vec::as_slice))
             }
             Value::Set(members) => self.keys.refill::<()>(key, notice, |set| {
-                for (name, at_ms) in members {
-                    set.insert(name, MemberDeadline::Set(*at_ms));
-                }
+                set.fill(members.iter().map(|(name, at_ms)| (&name[..], *at_ms)));
             }),
             Value::Hash(fields) => self.keys.refill::<Field>(key, notice, |hash| {
-                for (name, value, at_ms) in fields {
-                    hash.set(name, value, MemberDeadline::Set(*at_ms));
-                }
+                hash.fill(
+                    fields.iter().map(|(name, value, at_ms)| (&name[..], &value[..], *at_ms)),
+                );
             }),
             Value::Sorted(members) => self.keys.refill::<Score>(key, notice, |set| {
-                for (name, score, at_ms) in members {
-                    set.write_until(name, *score, MemberDeadline::Set(*at_ms));
-                }
+                set.fill(members.iter().map(|(name, score, at_ms)| (&name[..], *score, *at_ms)));
             }),
             Value::Stream(parts) => self.keys.refill::<StreamPart>(key, notice, |stream| {
                 parts.iter().for_each(|(name, body, at_ms)| stream.put_named(name, body, *at_ms));

@@ -357,3 +357,45 @@ fn a_session_takes_little_memory() {
     assert!(session.heap_bytes() <= 16 + 10 * 16, "{} bytes", session.heap_bytes());
     assert_eq!(size_of::<Compact<Field>>(), size_of::<Packed<Field>>());
 }
+
+#[test]
+fn a_score_that_equals_its_name_takes_no_room() {
+    let write = Write::new(START_MS, Tag::new(Stamp::at_ms(START_MS), ME), Tombstones::KEEP);
+    let bytes = |name: &str, score: f64| {
+        let (mut set, name) = (Compact::<Score>::default(), name.as_bytes());
+        set.change(&write, name, MemberDeadline::Keep, |value| value.write(write.tag, score));
+        let full = set.clone().into_full();
+        let read = [MembersView::of(&set).score(name), full.get(name).and_then(|it| it.get())];
+        assert_eq!(read.map(|it| it.map(f64::to_bits)), [Some(score.to_bits()); 2]);
+        set.heap_bytes()
+    };
+    assert_eq!(bytes("1700000000000", 1.7e12) + 6, bytes("1700000000001", 1.7e12));
+    assert!(bytes("0", 0.0) < bytes("0", -0.0));
+    assert!(bytes("70", 70.0) < bytes("07", 7.0));
+}
+
+proptest! {
+    #[test]
+    fn members_that_are_written_at_once_equal_those_written_one_by_one(
+        members in prop::collection::vec(
+            (any::<[u8; 2]>(), 0..3i8, prop::option::weighted(0.1, START_MS + 1..START_MS + 99)),
+            0..150,
+        ),
+        is_tracked: bool,
+    ) {
+        let tombstones = if is_tracked { Tombstones::KEEP } else { Tombstones::Drop };
+        let write = Write::new(START_MS, Tag::new(Stamp::at_ms(START_MS), ME), tombstones);
+        let (mut all, mut each) = (Compact::<Score>::default(), Collection::<Score>::default());
+        let (given, mut added) = (members.iter().map(|(it, by, at)| (&it[..], *by, *at)), 0);
+        all.change_all(&write, given.clone(), |it, by| it.edit(write.tag, *by), |_| added += 1);
+        for (name, by, at_ms) in given {
+            each.change(&write, name, MemberDeadline::Set(at_ms), |it| it.edit(write.tag, by));
+        }
+        <Score as Edited>::compare(&all, &each);
+        prop_assert_eq!(added, each.len());
+        let due_ms = each.names().iter().filter_map(|name| each.deadline_ms(name)?).min();
+        prop_assert!(all.next_expiry_ms().unwrap_or(u64::MAX) <= due_ms.unwrap_or(u64::MAX));
+        prop_assert_eq!(&*all.clone().into_full(), &each);
+        prop_assert_eq!(logged(&mut all).len(), each.len());
+    }
+}

@@ -43,9 +43,10 @@ pub(crate) struct PackedHeader {
     pub(crate) order: Option<Box<[u16]>>,
 }
 
-/// The bytes of a record after its name: the first slice, or the second one if they are bare.
+/// The bytes of a record after its name: the first slice, or the second one if they are bare. The
+/// third slice is the name.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct RecordBody<'a>(pub(super) &'a [u8], pub(super) &'a [u8]);
+pub(crate) struct RecordBody<'a>(pub(super) &'a [u8], pub(super) &'a [u8], pub(super) &'a [u8]);
 
 /// A live dot as a record stores it.
 #[derive(Clone, Copy, Debug)]
@@ -111,6 +112,12 @@ impl PackedDot {
 }
 
 impl<'a> RecordBody<'a> {
+    /// The part of a body that begins with one of its dots.
+    #[inline(always)]
+    fn of_dots(bytes: &'a [u8]) -> RecordBody<'a> {
+        RecordBody(bytes, &[], &[])
+    }
+
     /// The dots, whose stamps are relative to `base`.
     pub(in crate::collection) fn dots(self, base: Stamp) -> PackedDots<'a> {
         PackedDots { reader: Reader::new(self.0), base, has_more: true }
@@ -164,6 +171,7 @@ impl<'a> RecordBody<'a> {
         PackedValue {
             kind: self.first() >> KIND_SHIFT,
             bytes: if self.0.is_empty() { self.1 } else { rest },
+            name: self.2,
         }
     }
 
@@ -176,13 +184,13 @@ impl<'a> RecordBody<'a> {
         base: Stamp,
     ) -> Option<PackedDot> {
         let (at, first) = (self.find_dot(1 << new.by).ok()?, out.len());
-        let mut dots = RecordBody(&self.0[at..], &[]).dots(base);
+        let mut dots = RecordBody::of_dots(&self.0[at..]).dots(base);
         let replaced = dots.next();
         out.extend_from_slice(&self.0[..at]);
         new.append(out, if dots.has_more { HAS_MORE_DOTS } else { 0 }, base);
         if dots.has_more {
             let later = dots.reader.rest();
-            out.extend_from_slice(&later[..RecordBody(later, &[]).dots_len()]);
+            out.extend_from_slice(&later[..RecordBody::of_dots(later).dots_len()]);
         }
         // The other bits of the first dot describe the old value.
         out[first] &= REPLICA_MASK | HAS_DEADLINE | HAS_MORE_DOTS;
@@ -200,7 +208,7 @@ impl<'a> RecordBody<'a> {
     ) -> bool {
         while replicas != 0
             && let Ok(at) = self.find_dot(replicas)
-            && let Some(dot) = RecordBody(&self.0[at..], &[]).dots(base).next()
+            && let Some(dot) = RecordBody::of_dots(&self.0[at..]).dots(base).next()
         {
             if dot.stamp > since {
                 return true;
@@ -324,6 +332,7 @@ impl<'a> RecordBody<'a> {
 /// header lacks, or a value without a packed form. The caller must then discard the appended bytes.
 pub(in crate::collection) fn append<V: Value>(
     out: &mut Vec<u8>,
+    name: &[u8],
     member: &Member<V>,
     header: &PackedHeader,
 ) -> Option<()> {
@@ -334,7 +343,7 @@ pub(in crate::collection) fn append<V: Value>(
         dot.append(out, if at < last { HAS_MORE_DOTS } else { 0 }, header.base);
     }
     append_value(out, first, |out| {
-        member.value.pack(&mut Packer { out, latest: tag_of(member.dots()), header })
+        member.value.pack(&mut Packer { out, name, latest: tag_of(member.dots()), header })
     })
 }
 

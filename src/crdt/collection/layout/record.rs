@@ -70,10 +70,11 @@ impl<'a> PackedRecord<'a> {
 
     #[inline(always)]
     pub(crate) fn body(&self) -> RecordBody<'a> {
-        let body = &self.0[name_in(self.0).end..];
+        let name = name_in(self.0);
+        let (body, name) = (&self.0[name.end..], &self.0[name]);
         match (BARE..LONG).contains(&self.0[0]) {
-            true => RecordBody(&[], body),
-            false => RecordBody(body, &[]),
+            true => RecordBody(&[], body, name),
+            false => RecordBody(body, &[], name),
         }
     }
 
@@ -159,7 +160,9 @@ pub(in crate::collection) fn append<V: Value>(
             out.extend_from_slice(name);
         }
     };
-    append_up_to(max_len::<V>(), out, name, pack_name, |out| body::append(out, member, header))
+    append_up_to(max_len::<V>(), out, name, pack_name, |out| {
+        body::append(out, name, member, header)
+    })
 }
 
 /// Applies [`RecordBody::renew`] to the short record at `at` in a block. Returns the record's new

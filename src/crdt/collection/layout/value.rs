@@ -11,11 +11,15 @@ pub struct PackedValue<'a> {
     /// The encoding of the bytes, from 0 to 3. Each type of value defines its own kinds.
     pub(crate) kind: u8,
     pub bytes: &'a [u8],
+    /// The name of the member, as its record has it.
+    pub(crate) name: &'a [u8],
 }
 
 /// Writes a value at the end of its member's record.
 pub struct Packer<'p> {
     pub(in crate::collection) out: &'p mut Vec<u8>,
+    /// The name of the member.
+    pub(crate) name: &'p [u8],
     /// The tag of the member's latest dot. Most values were written with it, so it need not be
     /// stored again.
     pub(crate) latest: Tag,
@@ -34,7 +38,12 @@ pub struct Unpacker<'p> {
 /// `None` if the member has more state, or unless the kind of the value is 0.
 pub(crate) fn plain_bytes<V: Value>(member: &Member<V>) -> Option<(Tag, Vec<u8>)> {
     let (mut out, header) = (Vec::new(), &PackedHeader::default());
-    let kind = member.value.pack(&mut Packer { out: &mut out, latest: Tag::default(), header })?;
+    let kind = member.value.pack(&mut Packer {
+        out: &mut out,
+        name: &[],
+        latest: Tag::default(),
+        header,
+    })?;
     (kind == 0).then_some((member.only_tag()?, out))
 }
 

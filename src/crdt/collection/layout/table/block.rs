@@ -257,11 +257,17 @@ impl<V: Value> MemberBlock<V> {
         if let (Some(record), BlockPosition::Record(span)) = (&record, position) {
             return self.records.splice(span.clone(), record);
         }
+        if let (None, BlockPosition::Other(at)) = (&record, position)
+            && let Some(other) = self.others.as_mut().and_then(|others| others.get_mut(*at))
+        {
+            other.member = member;
+            return;
+        }
         self.remove(position);
         self.counts += 1;
         match record {
             Some(record) => self.records.append(&record),
-            None => self.join_others(vec![Unpacked { name: Name::from_slice(name), member }]),
+            None => self.add_other(Unpacked { name: Name::from_slice(name), member }),
         }
     }
 
@@ -351,9 +357,11 @@ impl<V: Value> MemberBlock<V> {
     }
 
     fn join_others(&mut self, more: Vec<Unpacked<V>>) {
-        if !more.is_empty() {
-            self.others.get_or_insert_with(|| SlimBox::new(Vec::new())).extend(more);
-        }
+        more.into_iter().for_each(|other| self.add_other(other));
+    }
+
+    fn add_other(&mut self, other: Unpacked<V>) {
+        self.others.get_or_insert_with(|| SlimBox::new(Vec::with_capacity(1))).push(other);
     }
 
     /// Removes and returns the members that are not stored as records.
@@ -393,7 +401,7 @@ fn encode<V: Value>(
     }
     let mut out = Scratch::new();
     out.push(hash_byte(hash));
-    let body = |out: &mut Vec<u8>| body::append(out, member, header);
+    let body = |out: &mut Vec<u8>| body::append(out, name, member, header);
     record::append_up_to(RECORD_MAX, &mut out, name, |out| out.extend_from_slice(name), body)?;
     Some(out)
 }
