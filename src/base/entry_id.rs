@@ -29,6 +29,7 @@ impl EntryId {
     }
 
     /// The next higher id, or `None` if this is the highest.
+    #[inline]
     pub fn next(self) -> Option<EntryId> {
         match self.seq.checked_add(1) {
             Some(seq) => Some(EntryId { seq, ..self }),
@@ -37,6 +38,7 @@ impl EntryId {
     }
 
     /// The next lower id, or `None` if this is the lowest.
+    #[inline]
     pub fn previous(self) -> Option<EntryId> {
         match self.seq.checked_sub(1) {
             Some(seq) => Some(EntryId { seq, ..self }),
@@ -45,12 +47,14 @@ impl EntryId {
     }
 
     /// The lowest number from `next` on that has a node's id in its lower half.
+    #[inline]
     pub fn number_of_node(node: u32, next: u64) -> Option<u64> {
         let same = next >> 32 << 32 | u64::from(node);
         if same >= next { Some(same) } else { same.checked_add(1 << 32) }
     }
 
     /// The id as bytes that sort like the ids.
+    #[inline]
     pub fn to_bytes(self) -> [u8; EntryId::BYTES] {
         (u128::from(self.ms) << 64 | u128::from(self.seq)).to_be_bytes()
     }

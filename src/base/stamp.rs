@@ -21,11 +21,13 @@ impl Stamp {
     pub const NEVER: Stamp = Stamp(0);
 
     /// The first stamp of a millisecond (Unix time).
+    #[inline]
     pub const fn at_ms(now_ms: u64) -> Stamp {
         Stamp(now_ms << COUNT_BITS)
     }
 
     /// The physical part, in milliseconds since the Unix epoch.
+    #[inline]
     pub const fn ms(self) -> u64 {
         self.0 >> COUNT_BITS
     }
@@ -41,6 +43,7 @@ impl Stamp {
     }
 
     /// The stamp with this time and count, or `None` if either is out of range.
+    #[inline]
     pub const fn new(ms: u64, count: u64) -> Option<Stamp> {
         if ms > u64::MAX >> COUNT_BITS || count >= 1 << COUNT_BITS {
             return None;
@@ -49,6 +52,7 @@ impl Stamp {
     }
 
     /// The count within the millisecond.
+    #[inline]
     pub const fn count(self) -> u64 {
         self.0 & ((1 << COUNT_BITS) - 1)
     }
@@ -57,6 +61,7 @@ impl Stamp {
     ///
     /// When the count overflows, it carries into the milliseconds: the stamp then runs a little
     /// ahead of the wall clock, so that it does not repeat.
+    #[inline]
     pub fn next(self, now_ms: u64) -> Stamp {
         Stamp(self.0.saturating_add(1)).max(Stamp::at_ms(now_ms))
     }
@@ -106,6 +111,7 @@ impl Tag {
     /// A tag that is lower than every tag that a replica issues.
     pub const NEVER: Tag = Tag { stamp: Stamp::NEVER, replica: Replica::NOBODY };
 
+    #[inline]
     pub const fn new(stamp: Stamp, replica: Replica) -> Tag {
         Tag { stamp, replica }
     }

@@ -183,7 +183,11 @@ impl Arrivals {
                 if skipped % SKIPPED_MAX == 0 {
                     let note_of = |writer| notes.iter().find(|note| note.writer == writer);
                     let passed = |writer| note_of(writer).map_or(id, |note| note.last.max(id));
-                    rest = entries.range(entries.bound_after(passed)?..=end);
+                    let from = entries.bound_after(passed)?;
+                    // Within a chunk, a search takes longer than reading on.
+                    if entries.are_in_other_chunks(id, from) {
+                        rest = entries.range(from..=end);
+                    }
                 }
             }
         })

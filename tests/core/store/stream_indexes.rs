@@ -4,8 +4,8 @@
 use crate::support::mesh::Mesh;
 use headcount_base::{Name, Replica, Stamp, Tag};
 use headcount_crdt::{
-    ConsumerGroup, GroupProgress, Ledger, Mergeable, NodeLedger, PartName, PendingEntry, Stream,
-    StreamPart, Tombstones, Write, put_fields,
+    ConsumerActivity, ConsumerGroup, GroupProgress, Ledger, MemberDeadline, Mergeable, NodeLedger,
+    PartName, PendingEntry, Stream, StreamPart, Tombstones, Write, put_fields,
 };
 use headcount_replication::Payload;
 use headcount_store::{EntryId, EntryIds, KeyRef, Missing, Mode, StreamEdit};
@@ -161,6 +161,15 @@ fn consume(stream: &mut StreamEdit<'_>, group: Word, consumer: Word, count: usiz
 }
 
 fn check_group(stream: &Stream, group: &ConsumerGroup<'_>) {
+    let (mut parts, mut indexed) = (stream.names(), stream.names_in_group(group.name));
+    parts.retain(|name| match PartName::of(name) {
+        Some(PartName::Progress { group: of, .. } | PartName::Pending { group: of, .. }) => {
+            of == group.name
+        }
+        _ => false,
+    });
+    [&mut parts, &mut indexed].into_iter().for_each(|names| names.sort_unstable());
+    assert_eq!(indexed, parts);
     for consumer in NAMES {
         let is_with = |of: &PendingEntry| *of.consumer == *consumer && !of.is_returned();
         let scanned: Vec<_> = group.pending(ALL).filter(|(_, of)| is_with(of)).collect();
@@ -278,5 +287,21 @@ fn a_part_has_the_digest_that_released_nodes_compute() {
             pieces.iter().for_each(|piece| released.update(piece));
             assert_eq!(part.digest(99), released.digest());
         }
+    }
+}
+
+#[test]
+fn a_poll_needs_a_write_only_once_a_second() {
+    let (mut stream, group, consumer) = (Stream::default(), NAMES[1], NAMES[2]);
+    assert!(!stream.note_poll(group, consumer, 5_000), "a new consumer has to be written");
+    let write = Write::new(0, Tag::new(Stamp(1), Replica { node: 1, epoch: 1 }), Tombstones::KEEP);
+    let body = ConsumerActivity { seen_ms: 5_000, active_ms: None }.to_body();
+    let name = PartName::Consumer { group, consumer }.to_name();
+    stream.change(&write, &name, MemberDeadline::Keep, |part| part.write(&write, &body));
+    let polls =
+        [(5_400, true, 5_400), (5_999, true, 5_999), (6_000, false, 5_999), (9, false, 5_999)];
+    for (now_ms, is_noted, seen_ms) in polls {
+        assert_eq!(stream.note_poll(group, consumer, now_ms), is_noted);
+        assert_eq!(stream.consumer(group, consumer).map(|it| it.seen_ms), Some(seen_ms));
     }
 }

@@ -278,3 +278,19 @@ fn a_reader_gets_late_entries_around_a_deleted_one() {
     }
     assert_eq!(world.read[1].len(), 4);
 }
+
+#[test]
+fn a_reader_finds_the_few_entries_between_long_runs_of_late_ones() {
+    let mut world = World::new(true);
+    for _ in 0..4 {
+        (0..400).for_each(|nth| world.run(&Step::Add(1 + nth % 2, 1)));
+        world.run(&Step::Add(0, 1));
+    }
+    let own = world.ids(0);
+    (0..NODES).for_each(|node| world.run(&Step::Drain(node)));
+    world.settle();
+    world.run(&Step::Read(0, usize::MAX));
+    assert_eq!(world.read[0][..own.len()], own);
+    world.read[0].sort_unstable();
+    assert_eq!((world.read[0].len(), &world.read[0]), (1_604, &world.ids(0)));
+}

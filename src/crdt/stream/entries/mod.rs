@@ -98,6 +98,11 @@ impl StreamEntries {
         self.writers.all().iter().filter_map(bound_of).min()
     }
 
+    /// Whether the id `later` falls into another chunk than `earlier`.
+    pub(crate) fn are_in_other_chunks(&self, earlier: EntryId, later: EntryId) -> bool {
+        key_of(&self.chunks, later) > earlier
+    }
+
     /// The sizes of the chunks, from the oldest on.
     pub fn chunk_sizes(&self) -> impl Iterator<Item = ChunkSize> {
         self.chunks.iter().map(|(key, chunk)| {

@@ -46,6 +46,7 @@ impl<'s> StreamEntry<'s> {
     }
 
     /// The tag of the write that added the entry.
+    #[inline]
     pub fn tag(&self) -> Tag {
         match self.out_of_line() {
             Some(member) => member.value.tag(),
@@ -121,6 +122,7 @@ impl<'s> EntryRange<'s> {
         EntryRange { entries, ids, chunks, front, before_back, back }
     }
 
+    #[inline]
     fn entry(&self, record: EntryRecord<'s>) -> Option<StreamEntry<'s>> {
         self.ids.contains(&record.id).then_some(StreamEntry { entries: self.entries, record })
     }
@@ -129,6 +131,7 @@ impl<'s> EntryRange<'s> {
 impl<'s> Iterator for EntryRange<'s> {
     type Item = StreamEntry<'s>;
 
+    #[inline]
     fn next(&mut self) -> Option<StreamEntry<'s>> {
         loop {
             let record = match self.front.next() {
