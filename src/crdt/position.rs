@@ -37,14 +37,34 @@ pub(super) struct ElementId {
 }
 
 impl ElementId {
+    #[inline]
     fn bytes(self) -> [u8; ID_BYTES] {
-        let mut bytes = [0; ID_BYTES];
-        bytes[..8].copy_from_slice(&self.tag.stamp.0.to_be_bytes());
-        bytes[8..12].copy_from_slice(&self.tag.replica.node.to_be_bytes());
-        bytes[12..16].copy_from_slice(&self.tag.replica.epoch.to_be_bytes());
-        bytes[16..].copy_from_slice(&self.nth.to_be_bytes());
-        bytes
+        bytes_of(self.numbers())
     }
+
+    /// The id as numbers that sort like its bytes.
+    #[inline]
+    fn numbers(self) -> (u128, u32) {
+        let Tag { stamp, replica } = self.tag;
+        let replica = u64::from(replica.node) << 32 | u64::from(replica.epoch);
+        (u128::from(stamp.0) << 64 | u128::from(replica), self.nth)
+    }
+
+    /// The first byte of the element's position if it is pushed at an end, and the other bytes as
+    /// numbers.
+    #[inline]
+    fn pushed_at(self, end: End) -> (u8, (u128, u32)) {
+        let (tag, nth) = self.numbers();
+        if end == End::Right { (RIGHT, (tag, nth)) } else { (LEFT, (!tag, !nth)) }
+    }
+}
+
+#[inline]
+fn bytes_of((tag, nth): (u128, u32)) -> [u8; ID_BYTES] {
+    let mut bytes = [0; ID_BYTES];
+    bytes[..16].copy_from_slice(&tag.to_be_bytes());
+    bytes[16..].copy_from_slice(&nth.to_be_bytes());
+    bytes
 }
 
 /// The position of an element that is pushed at an end, where `last` is the outermost position so
@@ -67,9 +87,9 @@ pub(super) fn pushed(end: End, last: Option<&[u8]>, id: ElementId) -> Name {
 /// The usual position of an element that is pushed at an end.
 #[inline]
 fn outermost(end: End, id: ElementId) -> [u8; 1 + ID_BYTES] {
-    let (first, inverted) = if end == End::Right { (RIGHT, 0) } else { (LEFT, u8::MAX) };
+    let (first, rest) = id.pushed_at(end);
     let mut name = [first; 1 + ID_BYTES];
-    name[1..].copy_from_slice(&id.bytes().map(|byte| byte ^ inverted));
+    name[1..].copy_from_slice(&bytes_of(rest));
     name
 }
 
@@ -173,42 +193,95 @@ fn replacement(prefix: &[u8], latest: Tag) -> Option<(u8, [u64; 2])> {
     };
     let (kind, stamp) = (REPLACED | side | nth, position_stamp(prefix));
     let age_ms = latest.stamp.ms().checked_sub(stamp.ms())?;
-    (replaced_position(kind, stamp, latest) == *prefix).then_some((kind, [age_ms, stamp.count()]))
+    let (end, old) = replaced_element(kind, stamp, latest);
+    (outermost(end, old) == *prefix).then_some((kind, [age_ms, stamp.count()]))
 }
 
-/// The position that an element of the kind [`REPLACED`] has replaced, which was pushed at `stamp`.
-fn replaced_position(kind: u8, stamp: Stamp, latest: Tag) -> [u8; 1 + ID_BYTES] {
+/// The element that one of the kind [`REPLACED`] has replaced, and the end at which it was pushed
+/// with this `stamp`.
+#[inline]
+fn replaced_element(kind: u8, stamp: Stamp, latest: Tag) -> (End, ElementId) {
     let end = if kind & OLD_LEFT == 0 { End::Right } else { End::Left };
     let nth = (kind & !(REPLACED | OLD_LEFT)).into();
-    outermost(end, ElementId { tag: Tag::new(stamp, latest.replica), nth })
+    (end, ElementId { tag: Tag::new(stamp, latest.replica), nth })
 }
 
-fn restore_replacement(kind: u8, numbers: &[u8], latest: Tag) -> Name {
-    let mut reader = Reader::new(numbers);
-    let [age_ms, count] = [(); 2].map(|()| reader.varint().unwrap_or_default());
-    let stamp = Stamp::new(latest.stamp.ms().wrapping_sub(age_ms), count).unwrap_or_default();
-    with_id(&replaced_position(kind, stamp, latest), ElementId { tag: latest, nth: 0 })
+/// What a shortened position says.
+enum Shortened<'s> {
+    Whole(&'s [u8]),
+    Pushed(End, ElementId),
+    /// The prefix is the position of this pushed element. The number of the new one is 0.
+    Replaced(End, ElementId),
+    Inserted {
+        prefix: &'s [u8],
+        nth: u32,
+    },
+}
+
+impl<'s> Shortened<'s> {
+    #[inline(always)]
+    fn of(short: &'s [u8], latest: Tag) -> Shortened<'s> {
+        let pushed = |end, nth| Shortened::Pushed(end, ElementId { tag: latest, nth });
+        match short {
+            [] => pushed(End::Right, 0),
+            [nth @ 0..SHORT_LEFT] => pushed(End::Right, u32::from(*nth)),
+            [nth] => pushed(End::Left, u32::from(*nth & !SHORT_LEFT)),
+            [WHOLE, _, name @ ..] => Shortened::Whole(name),
+            [kind @ REPLACED..=u8::MAX, numbers @ ..] => {
+                let mut reader = Reader::new(numbers);
+                let ms = latest.stamp.ms().wrapping_sub(reader.varint().unwrap_or_default());
+                let stamp = Stamp::new(ms, reader.varint().unwrap_or_default()).unwrap_or_default();
+                let (end, old) = replaced_element(*kind, stamp, latest);
+                Shortened::Replaced(end, old)
+            }
+            [kind, rest @ ..] => {
+                let (nth, prefix) = rest.split_first_chunk().unwrap_or((&[0; 4], &[]));
+                match (*kind, u32::from_le_bytes(*nth)) {
+                    (PUSHED_RIGHT, nth) => pushed(End::Right, nth),
+                    (PUSHED_LEFT, nth) => pushed(End::Left, nth),
+                    (_, nth) => Shortened::Inserted { prefix, nth },
+                }
+            }
+        }
+    }
 }
 
 /// Restores the position that [`shorten`] has shortened.
 pub(super) fn restore(short: &[u8], latest: Tag) -> Name {
-    let (kind, nth, prefix) = match short {
-        [] => (PUSHED_RIGHT, 0, &[][..]),
-        [nth @ 0..SHORT_LEFT] => (PUSHED_RIGHT, u32::from(*nth), &[][..]),
-        [nth] => (PUSHED_LEFT, u32::from(*nth & !SHORT_LEFT), &[][..]),
-        [WHOLE, _, name @ ..] => return Name::from_slice(name),
-        [kind @ REPLACED..=u8::MAX, rest @ ..] => return restore_replacement(*kind, rest, latest),
-        [kind, rest @ ..] => {
-            let (nth, prefix) = rest.split_first_chunk().unwrap_or((&[0; 4], &[]));
-            (*kind, u32::from_le_bytes(*nth), prefix)
+    match Shortened::of(short, latest) {
+        Shortened::Whole(name) => Name::from_slice(name),
+        Shortened::Pushed(end, id) => Name::from_slice(&outermost(end, id)),
+        Shortened::Replaced(end, old) => {
+            with_id(&outermost(end, old), ElementId { tag: latest, nth: 0 })
         }
-    };
-    let id = ElementId { tag: latest, nth };
-    match kind {
-        PUSHED_RIGHT => Name::from_slice(&outermost(End::Right, id)),
-        PUSHED_LEFT => Name::from_slice(&outermost(End::Left, id)),
-        _ => with_id(prefix, id),
+        Shortened::Inserted { prefix, nth } => with_id(prefix, ElementId { tag: latest, nth }),
     }
+}
+
+/// Compares the position that [`shorten`] has shortened with another, without restoring it.
+pub(super) fn compare(short: &[u8], latest: Tag, other: &[u8]) -> Ordering {
+    let (end, id, rest) = match Shortened::of(short, latest) {
+        Shortened::Whole(name) => return name.cmp(other),
+        Shortened::Inserted { prefix, nth } => {
+            let (head, tail) = other.split_at(prefix.len().min(other.len()));
+            return prefix
+                .cmp(head)
+                .then_with(|| ElementId { tag: latest, nth }.bytes()[..].cmp(tail));
+        }
+        Shortened::Pushed(end, id) => (end, id, None),
+        Shortened::Replaced(end, old) => (end, old, Some(ElementId { tag: latest, nth: 0 })),
+    };
+    let split = || {
+        let (first, other) = other.split_first()?;
+        let (tag, other) = other.split_first_chunk()?;
+        let (nth, tail) = other.split_first_chunk()?;
+        Some(((*first, (u128::from_be_bytes(*tag), u32::from_be_bytes(*nth))), tail))
+    };
+    let Some((head, tail)) = split() else { return outermost(end, id)[..].cmp(other) };
+    id.pushed_at(end).cmp(&head).then_with(|| match rest {
+        Some(id) => id.bytes()[..].cmp(tail),
+        None => 0.cmp(&tail.len()),
+    })
 }
 
 fn with_id(prefix: &[u8], id: ElementId) -> Name {
@@ -272,117 +345,4 @@ fn inserted_at(name: Option<&[u8]>) -> u64 {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use headcount_base::{Replica, Stamp};
-    use proptest::prelude::*;
-
-    fn id(stamp: u64, node: u32, nth: u32) -> ElementId {
-        ElementId { tag: Tag::new(Stamp(stamp), Replica { node, epoch: 7 }), nth }
-    }
-
-    #[test]
-    fn pushes_sort_by_their_stamps() {
-        let right = |stamp, node, nth| pushed(End::Right, None, id(stamp, node, nth));
-        let left = |stamp, node, nth| pushed(End::Left, None, id(stamp, node, nth));
-        assert!(right(1, 9, 0) < right(1, 9, 1) && right(1, 9, 1) < right(2, 1, 0));
-        assert!(left(1, 9, 0) > left(1, 9, 1) && left(1, 9, 1) > left(2, 1, 0));
-        assert!(left(1, 1, 0) < right(1, 1, 0));
-        assert_eq!(right(1, 1, 1).heap_bytes(), 0);
-    }
-
-    #[test]
-    fn a_push_is_at_the_end_whatever_is_there() {
-        let far = pushed(End::Right, None, id(u64::MAX, u32::MAX, u32::MAX));
-        assert!(pushed(End::Right, Some(&far), id(1, 1, 0)) > far);
-        let far = pushed(End::Left, None, id(u64::MAX, u32::MAX, u32::MAX));
-        assert!(pushed(End::Left, Some(&far), id(1, 1, 0)) < far);
-    }
-
-    #[test]
-    fn what_is_replaced_often_keeps_a_short_name() {
-        let names: Vec<Name> =
-            (1..4).map(|stamp| pushed(End::Right, None, id(stamp, 1, 0))).collect();
-        let (left, right) = (Some(&*names[0]), Some(&*names[2]));
-        let mut name = names[1].clone();
-        for stamp in 4..10_000 {
-            name = replaced(&name, left, right, id(stamp, 1, 0));
-            assert!(*names[0] < *name && *name < *names[2] && name.len() <= 41);
-        }
-    }
-
-    #[test]
-    fn a_replacement_of_a_pushed_element_is_shortened_to_a_few_bytes() {
-        for (end, node, most) in [(End::Right, 1, 4), (End::Left, 1, 4), (End::Left, 2, 26)] {
-            let (new, mut short) = (id(9_000 << 16, 1, 0), Vec::new());
-            let name = replaced(&pushed(end, None, id((7 << 16) + 3, node, 4)), None, None, new);
-            shorten(&name, new.tag, &mut short);
-            assert_eq!((restore(&short, new.tag), short.len()), (name, most));
-        }
-    }
-
-    #[test]
-    fn what_is_inserted_in_a_row_keeps_short_names() {
-        let pushed = |end, nth| pushed(end, None, id(1, 1, nth));
-        let [first, second, third] = [0, 1, 2].map(|nth| pushed(End::Right, nth));
-        let pairs = [
-            (&first, &second),
-            (&first, &third),
-            (&pushed(End::Left, 0), &first),
-            (&pushed(End::Left, 1), &pushed(End::Left, 0)),
-        ];
-        for ((first, last), moves_right) in
-            pairs.into_iter().flat_map(|pair| [(pair, true), (pair, false)])
-        {
-            let (mut left, mut right) = (first.clone(), last.clone());
-            for stamp in 3..20_000 {
-                let name = inserted(Some(&left), Some(&right), id(stamp << 16, 1, 0));
-                assert!(left < name && name < right && name.len() <= 52, "{}", name.len());
-                let neighbour = if moves_right { &mut left } else { &mut right };
-                *neighbour = name;
-            }
-        }
-    }
-
-    #[test]
-    fn a_shortened_position_comes_back() {
-        let tag = id(5 << 16, 1, 0).tag;
-        let short = |name: &[u8]| {
-            let mut short = Vec::new();
-            shorten(name, tag, &mut short);
-            assert_eq!(*restore(&short, tag), *name, "{short:?}");
-            short.len()
-        };
-        for (nth, bytes) in [(0, 0), (1, 1), (127, 1), (128, 5), (u32::MAX, 5)] {
-            let id = ElementId { tag, nth };
-            let (right, left) = (pushed(End::Right, None, id), pushed(End::Left, None, id));
-            assert_eq!((short(&right), short(&left)), (bytes, bytes.max(1)));
-            let between = inserted(Some(&left), Some(&right), id);
-            assert_eq!(short(&between), between.len() - ID_BYTES + 5);
-        }
-        for name in [&b""[..], &[0], &[RIGHT], &[7; 19], &[7; 20], &[7; 21], &[RIGHT; 21]] {
-            assert_eq!(short(name), name.len() + 2);
-        }
-        short(&pushed(End::Right, None, id(6, 1, 0)));
-        short(&with_id(&[], id(5 << 16, 1, 9)));
-    }
-
-    proptest! {
-        /// Inserts at random places, by writers that may not know of each other.
-        #[test]
-        fn a_position_sorts_where_it_was_inserted(steps in prop::collection::vec((0..64usize, 0..3u32), 1..200)) {
-            let mut names: Vec<Name> = Vec::new();
-            for (at, (index, node)) in steps.into_iter().enumerate() {
-                // Stamps repeat, as those of concurrent writes may.
-                let id = id(1 + at as u64 / 3, 1 + node, at as u32 % 3);
-                let index = index % (names.len() + 1);
-                let left = index.checked_sub(1).map(|at| names[at].clone());
-                let right = names.get(index).cloned();
-                let name = inserted(left.as_deref(), right.as_deref(), id);
-                prop_assert!(left.is_none_or(|left| left < name), "{at}");
-                prop_assert!(right.is_none_or(|right| name < right), "{at}");
-                names.insert(index, name);
-            }
-        }
-    }
-}
+mod tests;

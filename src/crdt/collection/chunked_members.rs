@@ -67,7 +67,7 @@ impl<V: Value> Members for Chunked<V> {
 
     fn encode_delta(&self, out: &mut Encoder) {
         let head = self.delta_head();
-        let members = if head.seen.is_some() { self.len } else { self.unsent().count() };
+        let members = if head.seen.is_some() { self.len } else { self.unsent_records().count() };
         CollectionHead { members, ..head }.encode(out);
         self.unsent().for_each(|(name, member)| encode_member(out, &name, &member));
     }

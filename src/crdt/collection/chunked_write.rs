@@ -2,7 +2,8 @@
 
 use super::layout::chunked::REWRITTEN;
 use super::layout::plain_bytes;
-use super::{Chunked, Collection, Member, MemberRemoval, Sequence, Value};
+use super::layout::record::PackedRecord;
+use super::{Chunked, Collection, Member, MemberRemoval, Packed, Sequence, Value};
 use crate::{Members, Tombstones, Write};
 use headcount_base::{Name, Replica, Stamp};
 use std::ops::Range;
@@ -112,13 +113,19 @@ impl<V: Value> Chunked<V> {
 
     /// The members of the next delta.
     pub(super) fn unsent(&self) -> impl Iterator<Item = (Name, Member<V>)> {
+        self.unsent_records()
+            .map(|(block, record)| (block.name_of(record), block.plain_member(record)))
+    }
+
+    /// The records of the next delta, each after its block.
+    pub(super) fn unsent_records(&self) -> impl Iterator<Item = (&Packed<V>, PackedRecord<'_>)> {
         let tracking = self.tracking.as_ref();
         let is_all = tracking.is_none_or(|tracking| tracking.is_all_unsent());
         let drained = tracking.map(|tracking| tracking.drained).unwrap_or_default();
         let is_late = move |latest: Stamp| is_all || latest > drained.stamp;
         let runs = self.runs.iter().filter(move |run| is_late(run.latest));
         let chunks = runs.flat_map(|run| &run.chunks);
-        let chunks = chunks.filter(move |chunk| is_late(chunk.latest));
-        chunks.flat_map(move |chunk| chunk.members.written_after(drained, is_all))
+        let blocks = chunks.filter(move |chunk| is_late(chunk.latest)).map(|chunk| &chunk.members);
+        blocks.flat_map(move |block| block.changed(drained, is_all).map(move |it| (block, it)))
     }
 }

@@ -79,6 +79,13 @@ impl<V: Value> Packed<V> {
             return full;
         }
         let (header, drained) = (self.header(), self.drained());
+        if full.series.adopt(self) {
+            for record in self.changed(drained, false) {
+                let name = self.name_of(record);
+                full.tracking.iter_mut().for_each(|tracking| tracking.note(&name, usize::MAX));
+            }
+            return full;
+        }
         for record in self.records() {
             let member: Member<V> = record.member(&header);
             let is_changed = is_changed(&member, drained);

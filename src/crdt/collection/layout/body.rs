@@ -119,13 +119,18 @@ impl<'a> RecordBody<'a> {
     }
 
     /// The dots, whose stamps are relative to `base`.
+    #[inline]
     pub(in crate::collection) fn dots(self, base: Stamp) -> PackedDots<'a> {
         PackedDots { reader: Reader::new(self.0), base, has_more: true }
     }
 
     /// The tag of the latest dot.
     pub(in crate::collection) fn latest(self, header: &PackedHeader) -> Tag {
-        self.dots(header.base).map(|dot| dot.tag(header)).max().unwrap_or_default()
+        let mut latest = Tag::default();
+        for dot in self.dots(header.base) {
+            latest = latest.max(dot.tag(header));
+        }
+        latest
     }
 
     pub(in crate::collection) fn deadline_ms<V: Value>(self, header: &PackedHeader) -> Option<u64> {

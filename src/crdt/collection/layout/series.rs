@@ -5,6 +5,7 @@
 //! [`Value::Series`], and the name of a member decides whether the form holds it. Members with a
 //! deadline are always in the table.
 
+use super::Packed;
 use crate::ReplicaMap;
 use crate::collection::{Member, Value};
 use headcount_base::{Name, Replica, Stamp};
@@ -38,6 +39,12 @@ pub trait Series<V: Value>: Clone + Debug + Default + Send + Sync {
 
     /// Adds a member, or replaces it.
     fn put(&mut self, _name: &[u8], _member: Member<V>) {}
+
+    /// Fills an empty series with a copy of the block of a packed collection. Returns false, and
+    /// changes nothing, if the members have to be added one by one.
+    fn adopt(&mut self, _packed: &Packed<V>) -> bool {
+        false
+    }
 
     fn remove(&mut self, _name: &[u8]) {}
 

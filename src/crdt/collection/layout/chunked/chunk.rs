@@ -10,6 +10,9 @@ use headcount_base::{Name, Stamp};
 pub(in crate::collection) struct SequenceChunk<V> {
     /// An upper bound of the stamps in the chunk.
     pub(in crate::collection) latest: Stamp,
+    /// No name in the chunk is lower, and every name in the chunk before it is. A search compares
+    /// these, and reads only one block.
+    pub(super) floor: Name,
     pub(in crate::collection) members: Packed<V>,
     /// The only member, if it is too long or has more than one dot. Only a
     /// [`ChunkedSeries`](super::ChunkedSeries) has such chunks.
@@ -20,7 +23,8 @@ pub(in crate::collection) struct SequenceChunk<V> {
 
 impl<V: Value> SequenceChunk<V> {
     pub(super) fn of(latest: Stamp, members: Packed<V>) -> SequenceChunk<V> {
-        SequenceChunk { latest, len: members.len() as u8, members, unpacked: None }
+        let floor = members.name_at(0).unwrap_or_default();
+        SequenceChunk { latest, floor, len: members.len() as u8, members, unpacked: None }
     }
 
     pub(super) fn len(&self) -> usize {
@@ -37,7 +41,7 @@ impl<V: Value> SequenceChunk<V> {
     pub(super) fn member_at(&self, at: usize) -> Option<Member<V>> {
         match self.unpacked.as_deref() {
             Some((_, member)) => (at == 0).then(|| member.clone()),
-            None => Some(self.members.records().nth(at)?.member(&self.members.header())),
+            None => Some(self.members.plain_member(self.members.records().nth(at)?)),
         }
     }
 
@@ -52,7 +56,11 @@ impl<V: Value> SequenceChunk<V> {
     pub(super) fn iter(&self) -> impl Iterator<Item = (Name, Member<V>)> {
         match self.unpacked.as_deref() {
             Some(only) => Left(std::iter::once(only.clone())),
-            None => Right(self.members.members()),
+            None => {
+                Right(self.members.records().map(|record| {
+                    (self.members.name_of(record), self.members.plain_member(record))
+                }))
+            }
         }
     }
 
@@ -66,6 +74,8 @@ impl<V: Value> SequenceChunk<V> {
     pub(super) fn heap_bytes(&self) -> usize {
         let of_unpacked =
             |it: &(Name, Member<V>)| size_of_val(it) + it.0.heap_bytes() + it.1.value.heap_bytes();
-        self.members.heap_bytes() + self.unpacked.as_deref().map_or(0, of_unpacked)
+        self.floor.heap_bytes()
+            + self.members.heap_bytes()
+            + self.unpacked.as_deref().map_or(0, of_unpacked)
     }
 }

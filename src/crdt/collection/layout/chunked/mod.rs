@@ -154,10 +154,9 @@ impl<V: Value> Chunked<V> {
     pub(in crate::collection) fn position_of(&self, name: &[u8]) -> (ChunkedPosition, bool) {
         let mut position = self.end();
         let Some(last) = self.chunk(position) else { return (position, false) };
-        let is_before =
-            |chunk: &SequenceChunk<V>| chunk.name_at(0).is_some_and(|first| *first <= *name);
+        let is_before = |chunk: &SequenceChunk<V>| *chunk.floor <= *name;
         // Most names are near an end.
-        if last.len() < self.len && !is_before(last) {
+        if !is_before(last) {
             position = ChunkedPosition { run: 0, chunk: 0, at: 0 };
             if self.next_chunk(position).and_then(|it| self.chunk(it)).is_some_and(is_before) {
                 let runs = self.runs.partition_point(|it| it.chunks.front().is_some_and(is_before));
@@ -212,7 +211,7 @@ impl<V: Value> Chunked<V> {
         let chunk = &mut self.runs[position.run].chunks[position.chunk];
         let is_in = chunk.members.put_at(tag, position.at, name, bytes);
         match is_in {
-            true => self.count_added(position, tag.stamp),
+            true => self.note_added(position, name, tag.stamp),
             false => self.drop_if_empty(position),
         }
         is_in
@@ -225,16 +224,28 @@ impl<V: Value> Chunked<V> {
         let position = self.add_chunk(self.position_of(name).0, stamp);
         let chunk = &mut self.runs[position.run].chunks[position.chunk];
         chunk.unpacked = Some(Box::new((Name::from_slice(name), member)));
-        self.count_added(position, stamp);
+        self.note_added(position, name, stamp);
     }
 
-    /// Records that the chunk at `position` has received a member with this stamp.
-    fn count_added(&mut self, position: ChunkedPosition, stamp: Stamp) {
+    /// Records that the chunk at `position` has received a member with this name and stamp.
+    fn note_added(&mut self, position: ChunkedPosition, name: &[u8], stamp: Stamp) {
         let run = &mut self.runs[position.run];
         let chunk = &mut run.chunks[position.chunk];
         (chunk.len, chunk.latest) = (chunk.len + 1, chunk.latest.max(stamp));
         (run.len, run.latest) = (run.len + 1, run.latest.max(stamp));
         self.len += 1;
+        if position.at == 0 {
+            chunk.floor = Name::from_slice(name);
+        }
+        // Removals may have left the floor of the next chunk below this name.
+        if position.at + 1 == chunk.len()
+            && let Some(next) = self.next_chunk(position)
+        {
+            let next = &mut self.runs[next.run].chunks[next.chunk];
+            if *next.floor <= *name {
+                next.floor = next.name_at(0).unwrap_or_default();
+            }
+        }
     }
 
     /// If `position` is at an end of its chunk, returns the same gap in the adjacent chunk.

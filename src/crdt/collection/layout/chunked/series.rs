@@ -1,9 +1,9 @@
 //! Chunks as the [`Series`] of a sequence in its full form, whose tombstones are stored apart.
 
-use super::super::Series;
+use super::super::{Packed, Series};
 use super::{ChunkRun, Chunked, SequenceChunk};
-use crate::ReplicaMap;
 use crate::collection::{Member, Value};
+use crate::{Expiry, ReplicaMap};
 use headcount_base::{Name, Replica, Stamp};
 
 /// All live members of a sequence, in the order of their names.
@@ -27,6 +27,11 @@ impl<V> ChunkedSeries<V> {
     pub(crate) fn in_order(&self) -> &Chunked<V> {
         &self.all
     }
+}
+
+fn note_stamp(earliest: &mut ReplicaMap<Stamp>, writer: Replica, stamp: Stamp) {
+    let known = earliest.get_or_insert_with(writer, || stamp);
+    *known = stamp.min(*known);
 }
 
 impl<V: Value + AsRef<[u8]>> Series<V> for ChunkedSeries<V> {
@@ -53,14 +58,27 @@ impl<V: Value + AsRef<[u8]>> Series<V> for ChunkedSeries<V> {
             self.all.take(position);
             position = self.all.position_of(name).0;
         }
-        for dot in member.dots() {
-            let earliest = self.earliest.get_or_insert_with(dot.replica, || dot.stamp);
-            *earliest = dot.stamp.min(*earliest);
-        }
+        member.dots().iter().for_each(|dot| note_stamp(&mut self.earliest, dot.replica, dot.stamp));
         let put = |tag| self.all.put(position, tag, name, member.value.as_ref());
         if !member.only_tag().is_some_and(put) {
             self.all.put_unpacked(name, member);
         }
+    }
+
+    fn adopt(&mut self, packed: &Packed<V>) -> bool {
+        let (mut earliest, mut latest) = (ReplicaMap::default(), Stamp::NEVER);
+        for record in packed.records() {
+            let dot = record.body().only_dot(packed.created());
+            let Some(dot) = dot.filter(|dot| dot.expiry == Expiry::NONE) else { return false };
+            note_stamp(&mut earliest, packed.replica(dot.by.into()), dot.stamp);
+            latest = latest.max(dot.stamp);
+        }
+        if !packed.is_empty() {
+            let chunk = SequenceChunk::of(latest, packed.clone());
+            self.all.runs = [ChunkRun::of([chunk].into())].into();
+            (self.all.len, self.earliest) = (packed.len(), earliest);
+        }
+        true
     }
 
     fn remove(&mut self, name: &[u8]) {

@@ -1,8 +1,8 @@
 //! Finds, writes and removes the records of a packed collection.
 
+use super::super::body::PackedDot;
 #[cfg(doc)]
 use super::super::body::RecordBody;
-use super::super::body::{PackedDot, PackedHeader};
 use super::super::record::{self, PackedRecord, PackedRecords};
 use super::{BLOCK_BYTES_MAX, MEMBERS, Packed, SPARE};
 use crate::collection::{Member, Structured, Value};
@@ -104,12 +104,11 @@ impl<V: Value> Packed<V> {
     /// The record of a member. If the member is absent, returns the offset at which it belongs.
     #[inline]
     pub(in crate::collection) fn locate(&self, name: &[u8]) -> Result<Found<'_>, usize> {
-        let header = if V::IS_SEQUENCE { self.header() } else { PackedHeader::default() };
         let (block, mut at) = (&*self.block, self.records_at());
         for position in 0..self.len() {
             let (record, end) = PackedRecord::at(block, at);
             let order = match V::IS_SEQUENCE {
-                true => (*record.full_name::<V>(&header)).cmp(name),
+                true => self.compare(record, name),
                 false if record.is_named(name) => Ordering::Equal,
                 false => Ordering::Less,
             };

@@ -1,6 +1,7 @@
 //! Packed sequences, whose members are addressed by index.
 
-use super::super::body::PackedDot;
+use super::super::Unpacker;
+use super::super::body::{PackedDot, PackedHeader};
 use super::super::record::{self, PackedRecord};
 use super::{MEMBERS, Packed};
 use crate::collection::{Member, Ordered, Value};
@@ -17,18 +18,46 @@ impl<V: Value> Ordered for Packed<V> {
     }
 
     fn name_at(&self, index: usize) -> Option<Name> {
-        let record = self.records().nth(index)?;
-        Some(Name::from_slice(&record.full_name::<V>(&self.header())))
+        self.records().nth(index).map(|record| self.name_of(record))
     }
 }
 
 impl<V: Value> Packed<V> {
-    /// The index of the member with this name, or else the index at which it belongs. Restoring a
-    /// name takes longer than passing a record, so few names are compared, and those at the ends
-    /// first.
+    /// The tag of the latest dot in a record.
+    #[inline]
+    fn tag_of(&self, record: PackedRecord<'_>) -> Tag {
+        match record.body().only_dot(self.created()) {
+            Some(dot) => Tag::new(dot.stamp, self.replica(dot.by.into())),
+            None => record.body().latest(&self.header()),
+        }
+    }
+
+    /// The full name of a record.
+    #[inline]
+    pub(in crate::collection) fn name_of(&self, record: PackedRecord<'_>) -> Name {
+        position::restore(record.name(), self.tag_of(record))
+    }
+
+    /// Compares the full name of a record with another.
+    #[inline]
+    pub(super) fn compare(&self, record: PackedRecord<'_>, name: &[u8]) -> Ordering {
+        position::compare(record.name(), self.tag_of(record), name)
+    }
+
+    /// The member in a record that [`Packed::put_at`] has written.
+    pub(in crate::collection) fn plain_member(&self, record: PackedRecord<'_>) -> Member<V> {
+        let (latest, header) = (self.tag_of(record), &PackedHeader::default());
+        Member::written(
+            latest,
+            V::unpack(&Unpacker { value: record.body().value(), latest, header }),
+        )
+    }
+
+    /// The index of the member with this name, or else the index at which it belongs. The names at
+    /// the ends are compared first.
     pub(in crate::collection) fn search(&self, name: &[u8]) -> Result<usize, usize> {
-        let (header, mut records) = (self.header(), self.records());
-        let order = |record: &PackedRecord<'_>| (*record.full_name::<V>(&header)).cmp(name);
+        let mut records = self.records();
+        let order = |record: &PackedRecord<'_>| self.compare(*record, name);
         match records.next().as_ref().map(order) {
             Some(Ordering::Less) => {}
             Some(Ordering::Equal) => return Ok(0),
@@ -59,7 +88,7 @@ impl<V: Value> Packed<V> {
         bytes: &[u8],
     ) -> bool {
         let Some(by) = self.index_of(tag.replica) else { return false };
-        let mut short = Vec::new();
+        let mut short = Scratch::new();
         position::shorten(name, tag, &mut short);
         let dot = PackedDot { by: by as u16, stamp: tag.stamp, expiry: crate::Expiry::NONE };
         let Some(record) = self.simple_record(&short, dot, bytes) else { return false };
@@ -96,16 +125,6 @@ impl<V: Value> Packed<V> {
         let own = self.indexes_of(me);
         let dots = self.records().flat_map(|record| record.body().dots(self.created()));
         dots.filter(|dot| own & 1 << dot.by != 0).map(|dot| dot.stamp).max().unwrap_or_default()
-    }
-
-    /// The members that the replica of `drained` has written after its stamp, or all members if
-    /// `is_all`.
-    pub(in crate::collection) fn written_after(
-        &self,
-        drained: Tag,
-        is_all: bool,
-    ) -> impl Iterator<Item = (Name, Member<V>)> {
-        self.unpacked(self.changed(drained, is_all))
     }
 
     /// The byte range of the record at `index` in the block.
