@@ -306,7 +306,7 @@ mod tests {
                 prop_assert_eq!(list.position(index), Some(Name::from_slice(name)));
                 prop_assert_eq!(list.element(index), Some(&element[..]));
             }
-            prop_assert!(copy_in_parts(&list, 7, |_| {}) == list);
+            prop_assert!(copy_in_parts(&list, 7, |_| ()) == list);
         }
     }
 }
