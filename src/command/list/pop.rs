@@ -1,7 +1,7 @@
 //! LPOP, RPOP and LMPOP.
 
 use super::end;
-use crate::shared::popping::{Popped, reply_popped, take};
+use crate::shared::popping::{Popped, reply_popped, take, take_each};
 use crate::{Args, Call, CommandError};
 use headcount_base::number::parse_i64;
 use headcount_store::{End, KeyRef};
@@ -13,9 +13,8 @@ pub(super) fn pop(call: &mut Call<'_, '_>, name: &str, end: End) -> Result<(), C
     let key = call.key(1);
     match call.args.len() {
         2 => {
-            match take(call.keys, key, end, 1, None)?.first() {
-                Some(element) => call.reply.bulk(element),
-                None => call.reply.null(),
+            if take_each(call.keys, key, (end, 1), None, |it| call.reply.bulk(it))? == 0 {
+                call.reply.null();
             }
             return Ok(());
         }
@@ -29,9 +28,8 @@ pub(super) fn pop(call: &mut Call<'_, '_>, name: &str, end: End) -> Result<(), C
         return Ok(());
     };
     call.check_load(count.min(len))?;
-    let elements = take(call.keys, key, end, count, None)?;
-    call.reply.array(elements.len());
-    elements.iter().for_each(|element| call.reply.bulk(element));
+    call.reply.array(count.min(len));
+    take_each(call.keys, key, (end, count), None, |element| call.reply.bulk(element))?;
     Ok(())
 }
 

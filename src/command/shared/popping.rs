@@ -13,13 +13,25 @@ pub(crate) fn take(
     count: usize,
     ticket: Option<u64>,
 ) -> Result<Vec<Vec<u8>>, CommandError> {
+    let mut taken = Vec::new();
+    take_each(keys, key, (end, count), ticket, |element| taken.push(element.to_vec()))?;
+    Ok(taken)
+}
+
+/// As [`take`], but passes the elements to `visit`, and returns their number.
+pub(crate) fn take_each(
+    keys: &mut Keys<'_>,
+    key: KeyRef<'_>,
+    (end, count): (End, usize),
+    ticket: Option<u64>,
+    visit: impl FnMut(&[u8]),
+) -> Result<usize, CommandError> {
     let mut claimant = keys.claims().claimant(key);
     claimant.ticket = ticket;
-    let taken = keys.edit_list(key, Missing::Skip, |list| {
-        (0..count).map_while(|_| list.pop_claimed(end, &claimant)).collect::<Vec<_>>()
-    })?;
-    let taken = taken.unwrap_or_default();
-    if !taken.is_empty() {
+    let taken = keys
+        .edit_list(key, Missing::Skip, |list| list.pop_each(end, count, Some(&claimant), visit))?;
+    let taken = taken.unwrap_or(0);
+    if taken > 0 {
         notify_removed(keys, popped(end), key)?;
     }
     Ok(taken)

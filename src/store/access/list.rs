@@ -13,6 +13,7 @@ use headcount_base::{Name, Replica};
 use headcount_crdt::{
     End, Kind, ListElement, ListView, ListWriter, Ordered, Side, Tombstones, position_stamp,
 };
+use smallvec::SmallVec;
 use std::cmp::Ordering;
 use std::ops::Range;
 
@@ -125,21 +126,50 @@ impl ListEdit<'_> {
 
     /// Pops the element at an end.
     pub fn pop(&mut self, end: End) -> Option<Vec<u8>> {
-        let index = if end == End::Left { 0 } else { self.len().checked_sub(1)? };
-        let element = self.view().get(index)?.to_vec();
-        self.remove(&[index]);
-        Some(element)
+        self.pop_one(end, None)
     }
 
     /// Pops the element at an end for a client, and claims it.
     pub fn pop_claimed(&mut self, end: End, claimant: &Claimant<'_>) -> Option<Vec<u8>> {
-        let index = if end == End::Left { 0 } else { self.len().checked_sub(1)? };
-        let position = claimant.needs_positions().then(|| self.view().name_at(index)).flatten();
-        let element = self.pop(end)?;
-        if let Some(position) = position {
-            claimant.claim_element(position, end, &element);
+        self.pop_one(end, Some(claimant))
+    }
+
+    fn pop_one(&mut self, end: End, claimant: Option<&Claimant<'_>>) -> Option<Vec<u8>> {
+        let mut popped = None;
+        self.pop_each(end, 1, claimant, |element| popped = Some(element.to_vec()));
+        popped
+    }
+
+    /// Pops up to `count` elements at an end, passes them to `visit` from the outermost on, and
+    /// returns their number. A `claimant` claims them for a client.
+    pub fn pop_each(
+        &mut self,
+        end: End,
+        count: usize,
+        claimant: Option<&Claimant<'_>>,
+        mut visit: impl FnMut(&[u8]),
+    ) -> usize {
+        let (view, claimant) = (self.view(), claimant.filter(|it| it.needs_positions()));
+        let (len, count) = (view.len(), count.min(view.len()));
+        let indexes = if end == End::Left { 0..count } else { len - count..len };
+        let pop = |(index, element): (usize, &[u8])| {
+            if let Some(claimant) = claimant
+                && let Some(position) = view.name_at(index)
+            {
+                claimant.claim_element(position, end, element);
+            }
+            visit(element);
+        };
+        match end {
+            _ if count == 1 => indexes.clone().zip(view.get(indexes.start)).for_each(pop),
+            End::Left => indexes.clone().zip(view.range(indexes.clone())).for_each(pop),
+            End::Right => {
+                indexes.clone().rev().zip(view.range(indexes.clone()).rev()).for_each(pop)
+            }
         }
-        Some(element)
+        drop(view);
+        self.remove_each(indexes);
+        count
     }
 
     /// Removes the element at a position, if there is one.
@@ -179,24 +209,28 @@ impl ListEdit<'_> {
 
     /// Removes the elements at these indexes, which must be in ascending order.
     pub fn remove(&mut self, indexes: &[usize]) {
+        self.remove_each(indexes.iter().copied());
+    }
+
+    fn remove_each(&mut self, indexes: impl DoubleEndedIterator<Item = usize>) {
         let write = *self.writer.write();
         let (is_logged, drops) = (self.removals.is_allowed, write.tombstones == Tombstones::Drop);
         if let EditTarget::Members(state) = &mut self.target
             && let Some(list) = state.sequence().filter(|_| is_logged || drops)
         {
-            for index in indexes.iter().rev() {
+            for index in indexes.rev() {
                 if is_logged {
-                    let name = list.name_at(*index).unwrap_or_default();
-                    self.changed |= self.removals.note(list.remove_at_logged(*index), &name);
+                    let name = list.name_at(index).unwrap_or_default();
+                    self.changed |= self.removals.note(list.remove_at_logged(index), &name);
                 } else {
-                    list.remove_at(*index);
+                    list.remove_at(index);
                     self.changed = true;
                 }
             }
             return;
         }
         let view = self.view();
-        let names: Vec<Name> = indexes.iter().filter_map(|index| view.name_at(*index)).collect();
+        let names: SmallVec<Name, 4> = indexes.filter_map(|index| view.name_at(index)).collect();
         for name in &names {
             if let Some(prover) = self.prover.filter(|it| position_stamp(name) < it.tenure) {
                 prover.note(Some(name), write.now_ms);
@@ -222,8 +256,7 @@ impl ListEdit<'_> {
             self.changed = true;
             return;
         }
-        let removed: Vec<usize> = (0..indexes.start.min(len)).chain(indexes.end..len).collect();
-        self.remove(&removed);
+        self.remove_each((0..indexes.start.min(len)).chain(indexes.end..len));
     }
 
     /// The list in its current state.
