@@ -149,3 +149,40 @@ impl Drop for OpenOutlet<'_> {
         self.outlets.of_connections.lock().remove(&self.id);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use headcount_replication::EncodedFrame;
+    use std::pin::pin;
+    use tokio::net::UnixStream;
+
+    #[tokio::test]
+    async fn the_task_is_woken_only_for_what_the_socket_has_not_taken() {
+        let (near, _far) = UnixStream::pair().expect("two sockets");
+        near.writable().await.expect("room");
+        let (outlets, wake) = (Outlets::default(), Arc::new(Notify::new()));
+        let stream = Arc::new(Mutex::new(Stream::Unix(near)));
+        let open = outlets.open((1, NodeId::new(2)), stream, wake.clone());
+        let send = |bytes: usize| {
+            let mut all = outlets.of_connections.lock();
+            let outlet = all.get_mut(&1).expect("an outlet");
+            let frame = EncodedFrame::new(1, (0..bytes).map(|_| rand::random::<u8>()).collect());
+            outlet.outbox.as_mut().expect("a lent buffer").push(&frame);
+            outlet.write();
+        };
+        let mut outbox = WriteBuffer::default();
+        {
+            let mut lent = pin!(open.lend(&mut outbox, wake.notified()));
+            let context = &mut Context::from_waker(Waker::noop());
+            assert!(lent.as_mut().poll(context).is_pending());
+            send(10);
+            assert!(lent.as_mut().poll(context).is_pending());
+            send(2 << 20);
+            assert!(lent.poll(context).is_ready());
+        }
+        assert!(outbox.has_remaining());
+        drop(open);
+        assert!(outlets.of_connections.lock().is_empty());
+    }
+}

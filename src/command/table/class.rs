@@ -125,3 +125,22 @@ pub(crate) fn options_before<'a>(request: Args<'a>, keyword: &str) -> Args<'a> {
     options
         .first(options.iter().take_while(|it| !it.eq_ignore_ascii_case(keyword.as_bytes())).count())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::registry;
+
+    #[test]
+    fn only_counts_that_no_limit_bounds_wait_longer_for_their_batch() {
+        let urgency = |name: &str| registry::find(name.as_bytes()).expect(name).command.urgency();
+        for (names, expected) in [
+            ("limit mlimit cl.throttle increx", Some(Urgency::Limit)),
+            ("set del rpush xadd zadd evalsha", Some(Urgency::Update)),
+            ("incr hincrby saddex pfadd expire", Some(Urgency::Count)),
+            ("get ping", None),
+        ] {
+            names.split(' ').for_each(|name| assert_eq!(urgency(name), expected, "{name}"));
+        }
+    }
+}

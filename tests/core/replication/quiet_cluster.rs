@@ -2,7 +2,7 @@
 //! tick only if something is due, and acknowledge at once only if somebody waits.
 
 use crate::engines::mesh::Mesh;
-use crate::engines::{Node, at, deliver, settings};
+use crate::engines::{Node, at, deliver, hand_over, settings};
 use headcount_base::NodeId;
 use headcount_replication::{Copies, ReplicationSettings};
 use std::sync::Arc;
@@ -119,6 +119,29 @@ fn peers_acknowledge_at_once_only_if_somebody_waits() {
     mesh.nodes[0].tick(4_161);
     mesh.run_on_demand(4_161..4_162);
     assert_eq!(progress.confirmed_by(drain, Copies::Nodes), 2);
+}
+
+#[test]
+fn a_write_that_is_awaited_is_confirmed_without_a_tick() {
+    let mut mesh = three_nodes();
+    mesh.run_on_demand(BEGUN_MS..4_100);
+    let [writer, peer, _] = &mut mesh.nodes[..] else { panic!("three nodes") };
+    let first_connection = |node: &Node| node.engine.peers.outgoing_ids().next().expect("a peer").1;
+    let (there, back) = (first_connection(writer), first_connection(peer));
+    let progress = writer.engine.handles().progress;
+    writer.count(b"views", 4_100);
+    let drain = progress.ticket();
+    assert!(!writer.engine.ask_for_acks(&writer.keyspace, at(4_100)), "nobody waits");
+
+    progress.note_awaited();
+    assert!(writer.engine.ask_for_acks(&writer.keyspace, at(4_100)));
+    hand_over(writer, peer, there, 4_100);
+    assert!(peer.is_due(4_100), "a caller that does not answer has to tick");
+    assert!(peer.engine.answer_ack_requests(&peer.keyspace, at(4_100)));
+    assert!(!peer.engine.answer_ack_requests(&peer.keyspace, at(4_100)));
+    hand_over(peer, writer, back, 4_100);
+    assert_eq!(peer.value(b"views", 4_100), "1");
+    assert_eq!((progress.confirmed_by(drain, Copies::Nodes), progress.received_by(drain)), (1, 1));
 }
 
 /// Nobody has the first batch of a removed node, and one member has the second.
