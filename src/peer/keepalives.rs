@@ -4,12 +4,14 @@
 use super::forwarding::open;
 use super::shared::PeerContext;
 use headcount_net::Stream;
-use headcount_node::Node;
+use headcount_node::{Cluster, Node};
 use headcount_replication::KEEPALIVE_MS;
 use headcount_replication::handshake::BusyNode;
 use std::io;
 use std::sync::Arc;
-use std::thread::JoinHandle;
+use std::pin::pin;
+use std::task::{Context, Waker};
+use std::thread::{JoinHandle, park_timeout};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::Notify;
@@ -44,40 +46,53 @@ impl KeepaliveThread {
 impl Drop for KeepaliveThread {
     fn drop(&mut self) {
         self.stop.notify_one();
-        if self.thread.take().is_some_and(|thread| thread.join().is_err()) {
+        let Some(thread) = self.thread.take() else { return };
+        thread.thread().unpark();
+        if thread.join().is_err() {
             tracing::error!("The thread for keepalives panicked");
         }
     }
 }
 
 fn run(node: &Arc<Node>, stop: &Notify) -> io::Result<()> {
+    let Some(cluster) = &node.cluster else { return Ok(()) };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    LocalSet::new().block_on(&runtime, async {
-        tokio::select! {
-            () = stop.notified() => {}
-            () = send_during_stalls(node) => {}
+    let mut stopped = pin!(stop.notified());
+    while stopped.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending() {
+        let now_ms = cluster.mono_ms();
+        if !cluster.stalls.take_keepalive(now_ms) {
+            // A timer of the runtime would wake the thread twice for a wait of this length.
+            park_timeout(Duration::from_millis(cluster.stalls.next_check_ms(now_ms).since(now_ms)));
+            continue;
         }
-    });
+        let is_stopped = LocalSet::new().block_on(&runtime, async {
+            tokio::select! {
+                () = &mut stopped => true,
+                () = send_during_stall(node, cluster) => false,
+            }
+        });
+        if is_stopped {
+            break;
+        }
+    }
     // A lookup of a name cannot be cancelled, and must not hold up the peers' thread.
     runtime.shutdown_background();
     Ok(())
 }
 
-async fn send_during_stalls(node: &Arc<Node>) {
-    let Some(cluster) = &node.cluster else { return };
-    let mut senders = JoinSet::new();
-    loop {
-        let now_ms = cluster.now().mono_ms;
-        if !cluster.stalls.take_keepalive(now_ms) {
-            senders.shutdown().await;
-        } else if senders.is_empty() {
+async fn send_during_stall(node: &Arc<Node>, cluster: &Cluster) {
+    let (mut senders, mut now_ms) = (JoinSet::new(), cluster.mono_ms());
+    while cluster.stalls.take_keepalive(now_ms) {
+        if senders.is_empty() {
             // A member that is down may start meanwhile, and must not become a second primary.
             for address in cluster.stalls.addresses() {
                 senders.spawn_local(send_to(node.clone(), address));
             }
         }
         sleep_until(cluster.instant(cluster.stalls.next_check_ms(now_ms)).into()).await;
+        now_ms = cluster.mono_ms();
     }
+    senders.shutdown().await;
 }
 
 /// Sends keepalives until the task is cancelled. A peer that is stalled too answers a later dial.

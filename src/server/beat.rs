@@ -31,6 +31,10 @@ impl Beat {
         Beat { origin: Instant::now(), is_resting: Cell::new(false), rest_ended: Notify::new() }
     }
 
+    pub(crate) fn is_resting(&self) -> bool {
+        self.is_resting.get()
+    }
+
     /// Waits for the end of the period in which `begun` lies, or longer while the node rests.
     pub(crate) async fn pause_from(&self, begun: Instant, period: Duration) {
         if self.is_resting.get() && period < RESTING {

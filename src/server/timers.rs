@@ -72,8 +72,8 @@ async fn follow_activity(node: Arc<Node>, beat: Rc<Beat>) {
 /// Looks for problems, on a thread that no client waits for.
 async fn check_health(node: Arc<Node>, beat: Rc<Beat>) {
     loop {
-        let node = node.clone();
-        let check = move || node.health.check(&node, catalog());
+        let (node, is_resting) = (node.clone(), beat.is_resting());
+        let check = move || node.health.check(&node, catalog(), is_resting);
         if let Err(error) = tokio::task::spawn_blocking(check).await {
             tracing::error!("The check for problems has failed. This is a bug: {error}");
         }

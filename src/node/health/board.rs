@@ -61,7 +61,7 @@ struct BoardState {
 impl Board {
     /// Looks for problems, and reports to the peers if it is time to. The server calls this every
     /// second. It may wait for the disk, for keys and for the replication engine.
-    pub fn check(&self, node: &Node, catalog: &Catalog) {
+    pub fn check(&self, node: &Node, catalog: &Catalog, is_resting: bool) {
         if node.cluster.is_some() {
             let mut cache = std::mem::take(&mut self.0.lock().user_digests);
             let users = cache.refresh(&node.access, catalog, &node.config().cluster_secret);
@@ -72,6 +72,7 @@ impl Board {
         let folders_aside = node.disk().map(|_| headcount_log::folders_aside(&node.config().dir));
         self.0.lock().measured.free_bytes = free_bytes;
         self.0.lock().measured.folders_aside = folders_aside.unwrap_or_default();
+        self.0.lock().measured.sample_memory(is_resting);
         let (facts, _) = self.refresh(node, SCRIPT_WAIT);
         let report = self.0.lock().next_report(&facts);
         if let Some((cluster, report)) = node.cluster.as_ref().zip(report) {
@@ -81,6 +82,7 @@ impl Board {
 
     /// Looks for problems, and describes the cluster. The caller must hold no key.
     pub fn overview(&self, node: &Node) -> Overview {
+        self.0.lock().measured.sample_memory(false);
         let (facts, problems) = self.refresh(node, Duration::ZERO);
         Overview::of(&facts, problems)
     }

@@ -30,6 +30,24 @@ fn noticeable(age_ms: u64) -> u64 {
     if age_ms >= 2_000 { age_ms } else { 0 }
 }
 
+/// How long a node that rests keeps its sample of memory, which comes from a dozen files.
+const MEMORY_KEPT_MS: u128 = 10_000;
+
+/// What the system has said of this process's memory.
+#[derive(Clone, Copy)]
+struct MemorySample {
+    taken_at: Instant,
+    resident_bytes: u64,
+    total: system::TotalMemory,
+}
+
+impl MemorySample {
+    fn take() -> MemorySample {
+        let (resident_bytes, total) = (system::resident_bytes(), system::total_memory());
+        MemorySample { taken_at: Instant::now(), resident_bytes, total }
+    }
+}
+
 /// The last known values of the measurements that can fail while a lock is held.
 #[derive(Default)]
 pub(crate) struct Measured {
@@ -43,9 +61,17 @@ pub(crate) struct Measured {
     /// The last details of each member, however old.
     details: BTreeMap<NodeId, NodeStatistics>,
     traffic: Traffic,
+    memory: Option<MemorySample>,
 }
 
 impl Measured {
+    /// Samples the memory, unless the node `is_resting` and has a recent sample.
+    pub(crate) fn sample_memory(&mut self, is_resting: bool) {
+        let is_recent = |it: &MemorySample| it.taken_at.elapsed().as_millis() < MEMORY_KEPT_MS;
+        let kept = self.memory.filter(|it| is_resting && is_recent(it));
+        self.memory = Some(kept.unwrap_or_else(MemorySample::take));
+    }
+
     /// Takes the values that could be measured.
     pub(crate) fn update(
         &mut self,
@@ -160,7 +186,7 @@ impl Facts {
         let (config, disk) = (node.config(), node.disk());
         let snapshot = disk.map(|disk| disk.snapshots.get());
         let stats = |read: fn(&crate::DiskStats) -> u64| disk.map_or(0, |disk| read(&disk.stats));
-        let errors = node.stats.errors().1;
+        let (errors, memory) = (node.stats.errors().1, measured.memory.unwrap_or_else(MemorySample::take));
         let (me, own) = (
             cluster.as_ref().map_or(NodeId::default(), |it| it.node),
             own_report(node, cluster.as_ref(), measured),
@@ -184,8 +210,8 @@ impl Facts {
             certificate_expiry: node.tls.expiry(),
             used_bytes: allocator::used_bytes(),
             uncounted_bytes: node.uncounted_bytes(),
-            resident_bytes: system::resident_bytes(),
-            total_memory: system::total_memory(),
+            resident_bytes: memory.resident_bytes,
+            total_memory: memory.total,
             has_disk: disk.is_some(),
             log_failure: disk.and_then(|disk| disk.refusal()),
             disk_failure: disk.and_then(|disk| disk.failure()),
