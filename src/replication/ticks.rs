@@ -217,6 +217,15 @@ impl Ticks {
         self.drain_ms_for(Urgency::Limit)
     }
 
+    /// Makes a tick due now if counts wait, and their drain is due within `tick_ms` anyway. The
+    /// caller is awake for a peer's batch. So nodes fall into step, and need fewer wake-ups.
+    pub(crate) fn join_drain(&mut self, written: &WriteSignal, tick_ms: u64, now: Now) {
+        let is_near = self.drain_ms_for(Urgency::Count) <= now.mono_ms + tick_ms;
+        if self.follows_write_signal && is_near && written.is_raised() {
+            self.wake_now(now);
+        }
+    }
+
     /// When this node last resumed after a stall. Messages from its peers were still unread then.
     pub(crate) fn woke_ms(&self) -> MonoMs {
         self.woke_ms
@@ -301,6 +310,22 @@ mod tests {
                 [0, 0, 0, 0, 0, 0, 0, 0, 5, 5]
             );
         }
+    }
+
+    #[test]
+    fn a_batch_of_a_peer_takes_counts_along_that_are_nearly_due() {
+        let at = |ms| Now::new(UnixMs::ZERO, MonoMs::new(ms));
+        let (mut ticks, written) = (Ticks::new(at(0)), WriteSignal::default());
+        ticks.lower(&written);
+        ticks.pace_drain(5);
+        ticks.plan(MonoMs::NEVER, &ReplicationSettings::for_tests(1));
+        let mut is_due = |ms| {
+            ticks.join_drain(&written, 5, at(ms));
+            ticks.due_ms(false) <= MonoMs::new(ms)
+        };
+        assert!(!is_due(12), "nothing is written");
+        written.raise();
+        assert_eq!([9, 10].map(is_due), [false, true]);
     }
 
     #[test]

@@ -104,6 +104,7 @@ impl ReplicationEngine {
         let affected = match frame.kind {
             KIND_BATCH => {
                 self.receive_batch(keyspace, sender, frame, now)?;
+                self.ticks.join_drain(&keyspace.written, self.membership.settings().tick_ms, now);
                 // A probe may have waited for this batch, which has the counts of a third node.
                 let effects = self.leadership.confirm_probes(facts!(self), now);
                 let affected =
