@@ -72,6 +72,10 @@ impl Measured {
         self.memory = Some(kept.unwrap_or_else(MemorySample::take));
     }
 
+    fn memory(&self) -> MemorySample {
+        self.memory.unwrap_or_else(MemorySample::take)
+    }
+
     /// Takes the values that could be measured.
     pub(crate) fn update(
         &mut self,
@@ -186,7 +190,7 @@ impl Facts {
         let (config, disk) = (node.config(), node.disk());
         let snapshot = disk.map(|disk| disk.snapshots.get());
         let stats = |read: fn(&crate::DiskStats) -> u64| disk.map_or(0, |disk| read(&disk.stats));
-        let (errors, memory) = (node.stats.errors().1, measured.memory.unwrap_or_else(MemorySample::take));
+        let (errors, memory) = (node.stats.errors().1, measured.memory());
         let (me, own) = (
             cluster.as_ref().map_or(NodeId::default(), |it| it.node),
             own_report(node, cluster.as_ref(), measured),
