@@ -138,12 +138,7 @@ impl ReplicationEngine {
                 peer.note_ack_request(|log| self.logs.versions.delivered(log), needs_report);
                 self.ticks.has_ack_request = true;
             }
-            Packet::DiskRequest(()) => {
-                match self.leadership.awaits_confirmation_to_leave(node, facts!(self)) {
-                    true => self.logs.persist_all(),
-                    false => self.logs.sync(),
-                }
-            }
+            Packet::DiskRequest(()) => self.receive_disk_request(node, now),
             Packet::Synced(message) => {
                 self.synced.receive(node, message, facts!(self));
                 self.ticks.wake_now(now);
@@ -160,6 +155,17 @@ impl ReplicationEngine {
             }
         }
         self.carry_out(effects);
+    }
+
+    fn receive_disk_request(&mut self, node: NodeId, now: Now) {
+        match self.leadership.awaits_confirmation_to_leave(node, facts!(self)) {
+            true => self.logs.persist_all(),
+            false => self.logs.sync(),
+        }
+        // A node without a disk has nothing to sync, so its next report is the answer.
+        if !self.membership.settings().survives {
+            self.ticks.wake_now(now);
+        }
     }
 
     /// Handles a packet, and finds out to whom this node may have something to send after it.
