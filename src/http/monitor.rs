@@ -22,8 +22,8 @@ impl Monitoring {
     }
 
     /// Waits until earlier requests have ended, and returns a new session of a client at `addr`. It
-    /// has logged in with the credentials, or else is the default user. Where metrics need no login,
-    /// a session without credentials may do everything.
+    /// has logged in with the credentials, or else is the default user. Where metrics need no
+    /// login, a session without credentials may do everything.
     pub(crate) async fn log_in(
         &self,
         node: &Node,

@@ -29,8 +29,8 @@ const FURTHER_TIME: Duration = Duration::from_millis(1);
 
 impl<'b> Batch<'b, '_> {
     /// Runs EVAL, FCALL and similar commands outside of a transaction. A brief script or function
-    /// runs on this serving thread if no other one runs; all others go to the script thread, because
-    /// this thread also serves other connections.
+    /// runs on this serving thread if no other one runs; all others go to the script thread,
+    /// because this thread also serves other connections.
     pub(super) fn execute_script(
         &mut self,
         request: &ResolvedRequest<'_>,

@@ -98,8 +98,8 @@ fn run_on(server: &Server, script: impl Into<String>) -> std::thread::JoinHandle
     std::thread::spawn(move || eval(&mut client, &script, &["0"]))
 }
 
-/// The scripts use undeclared keys in any order. Every other one has a long loop, and therefore runs
-/// on the scripts' thread.
+/// The scripts use undeclared keys in any order. Every other one has a long loop, and therefore
+/// runs on the scripts' thread.
 const TRANSFER: &str = "redis.call('decrby', 'account:' .. ARGV[1], ARGV[3]) \
     redis.call('incrby', 'account:' .. ARGV[2], ARGV[3]) return 1";
 const TRANSFER_SLOWLY: &str = "redis.call('incrby', 'account:' .. ARGV[2], ARGV[3]) \
