@@ -1,7 +1,7 @@
 //! The number of keys in a database, without a visit to every shard.
 //!
-//! Each shard counts its own keys, and marks itself as stale when these counts change. Whoever asks
-//! for the sums locks only the stale shards, and adds what has changed in them. So writers share no
+//! Each shard counts its own keys, and marks itself as stale when these counts change. A reader of
+//! the sums locks only the stale shards, and adds what has changed in them. So writers share no
 //! counter, and nobody sees the counts of a shard in the middle of a transaction.
 
 use super::mark::DirtyShards;
