@@ -6,7 +6,7 @@ use crate::support::commands::DATABASES;
 use crate::support::drains::Drains;
 use headcount_base::{Name, Stamp};
 use headcount_crdt::wire::{Decoder, Encoder};
-use headcount_crdt::{DecodedState, Key};
+use headcount_crdt::{DecodedState, Delta, Key};
 use headcount_store::{BackupState, ExportedValue, KeyRef, Keyspace, Mode, NotMerged, Value};
 use proptest::prelude::*;
 
@@ -75,6 +75,8 @@ proptest! {
             let decoder = || Decoder::new(&bytes).expect("a batch");
             let (shape, whole) = (decoder().state().expect("a state"), decoder().key().expect("a key"));
             let stored = source.states().get(db, &name).unwrap_or_default();
+            // An expired member is decoded as a live one, so both states have to be decoded.
+            let stored = Delta::Key(&stored).to_key().expect("a state");
             prop_assert_eq!(whole.fingerprint(&name, now_ms), stored.fingerprint(&name, now_ms));
 
             let exported = ExportedValue::of_decoded(&name, shape.clone(), now_ms);
