@@ -1,9 +1,9 @@
 //! The overlays of a counter: bits and HyperLogLog registers over its base.
 
 use super::Counter;
-use crate::overlay::Raised;
 use crate::{
-    BitOverlay, Due, Overlays, Register, RegisterOverlay, StringParts, Tombstones, Visible, Write,
+    BitOverlay, Due, Overlays, Raised, Register, RegisterOverlay, StringParts, Tombstones, Visible,
+    Write,
 };
 use headcount_base::Replica;
 

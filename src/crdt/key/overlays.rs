@@ -2,8 +2,7 @@
 
 use super::{Deadline, Key};
 use crate::hll::Registers;
-use crate::overlay::{Raised, WIDE};
-use crate::{Counter, Generation, Write};
+use crate::{Counter, Generation, Raised, WIDE, Write};
 
 impl Generation {
     /// Whether bits or registers are live.
