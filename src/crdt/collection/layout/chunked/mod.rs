@@ -7,6 +7,7 @@
 //! otherwise its live members ([`ChunkedSeries`]).
 
 mod chunk;
+mod finger;
 mod series;
 mod values;
 

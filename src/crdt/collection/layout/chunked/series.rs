@@ -1,7 +1,8 @@
 //! Chunks as the [`Series`] of a sequence in its full form, whose tombstones are stored apart.
 
 use super::super::{Packed, Series};
-use super::{ChunkRun, Chunked, SequenceChunk};
+use super::finger::Finger;
+use super::{ChunkRun, Chunked, ChunkedPosition, SequenceChunk};
 use crate::collection::{Member, Value};
 use crate::{Expiry, ReplicaMap};
 use headcount_base::{Name, Replica, Stamp};
@@ -12,13 +13,14 @@ pub struct ChunkedSeries<V> {
     all: Chunked<V>,
     /// A lower bound of the stamps of each writer.
     earliest: ReplicaMap<Stamp>,
+    finger: Finger,
 }
 
 impl<V> Default for ChunkedSeries<V> {
     fn default() -> Self {
         let (created, runs) = Default::default();
         let all = Chunked { created, len: 0, runs, tracking: None, removals: 0 };
-        ChunkedSeries { all, earliest: ReplicaMap::default() }
+        ChunkedSeries { all, earliest: ReplicaMap::default(), finger: Finger::default() }
     }
 }
 
@@ -26,6 +28,13 @@ impl<V> ChunkedSeries<V> {
     /// The members, for access by index.
     pub(crate) fn in_order(&self) -> &Chunked<V> {
         &self.all
+    }
+}
+
+impl<V: Value> ChunkedSeries<V> {
+    /// The position at which a name is or belongs, and whether the sequence has that member.
+    fn search(&self, name: &[u8]) -> (ChunkedPosition, bool) {
+        self.finger.search(&self.all, name)
     }
 }
 
@@ -44,19 +53,19 @@ impl<V: Value + AsRef<[u8]>> Series<V> for ChunkedSeries<V> {
     }
 
     fn contains(&self, name: &[u8]) -> bool {
-        self.all.position_of(name).1
+        self.search(name).1
     }
 
     fn get(&self, name: &[u8]) -> Option<Member<V>> {
-        let (position, true) = self.all.position_of(name) else { return None };
+        let (position, true) = self.search(name) else { return None };
         self.all.member(position)
     }
 
     fn put(&mut self, name: &[u8], member: Member<V>) {
-        let (mut position, is_in) = self.all.position_of(name);
+        let (mut position, is_in) = self.search(name);
         if is_in {
             self.all.take(position);
-            position = self.all.position_of(name).0;
+            position = self.search(name).0;
         }
         member.dots().iter().for_each(|dot| note_stamp(&mut self.earliest, dot.replica, dot.stamp));
         let put = |tag| self.all.put(position, tag, name, member.value.as_ref());
@@ -82,7 +91,7 @@ impl<V: Value + AsRef<[u8]>> Series<V> for ChunkedSeries<V> {
     }
 
     fn remove(&mut self, name: &[u8]) {
-        if let (position, true) = self.all.position_of(name) {
+        if let (position, true) = self.search(name) {
             self.all.take(position);
         }
         if self.all.len == 0 {
@@ -95,7 +104,7 @@ impl<V: Value + AsRef<[u8]>> Series<V> for ChunkedSeries<V> {
     }
 
     fn iter_from(&self, name: &[u8]) -> impl Iterator<Item = (Name, Member<V>)> {
-        let first = self.all.position_of(name).0;
+        let first = self.search(name).0;
         let chunks = self.all.runs.range(first.run..).flat_map(|run| &run.chunks);
         chunks.skip(first.chunk).flat_map(SequenceChunk::iter).skip(first.at)
     }

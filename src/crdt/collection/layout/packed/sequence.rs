@@ -74,6 +74,23 @@ impl<V: Value> Packed<V> {
         }
     }
 
+    /// As [`Packed::search`], but compares only the names around the index `near`. Returns `None`
+    /// if these do not tell.
+    pub(in crate::collection) fn search_near(
+        &self,
+        name: &[u8],
+        near: usize,
+    ) -> Option<Result<usize, usize>> {
+        let first = near.saturating_sub(1);
+        let mut records = self.records().skip(first);
+        (first..=near + 1).find_map(|at| match records.next().map(|it| self.compare(it, name)) {
+            Some(Ordering::Less) => None,
+            Some(Ordering::Equal) => Some(Some(Ok(at))),
+            // The name belongs here only if the record before is known to be lower.
+            Some(Ordering::Greater) | None => Some((at > first || at == 0).then_some(Err(at))),
+        })?
+    }
+
     /// The packed value of the member at an index.
     pub fn value_at(&self, index: usize) -> Option<&[u8]> {
         self.records().nth(index).map(|record| record.body().value().bytes)
