@@ -14,7 +14,8 @@ const KEY: &str = "key:#";
 const QUEUE: &str = "key:jobs";
 const KEYS_MAX: usize = 100_000;
 /// The local function makes the script run on the script thread, as those of BullMQ do.
-const SCRIPT: &str = "local function count(key) redis.call('INCR', key) end count(KEYS[1])";
+const SCRIPT: &str = "local function count(key) redis.call('INCR', key) end \
+                      for _, key in ipairs(KEYS) do count(key) end";
 /// The pause between the updates of a lone client, in which the nodes fall idle.
 const LONE_PAUSE: Duration = Duration::from_millis(10);
 /// Positions of two nodes. The first has served longest.
