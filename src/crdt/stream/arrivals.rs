@@ -17,7 +17,7 @@ use std::ops::RangeInclusive;
 /// reader may have stopped at one of these entries.
 const EMPTY_NOTES_KEPT: usize = 1_024;
 
-/// After this many late entries, a reader searches for the end of their notes instead of reading on.
+/// After this many late entries, a reader searches for the end of their notes.
 const SKIPPED_MAX: usize = 32;
 
 /// A note on late entries: all entries of one writer within a range of ids, which have arrived

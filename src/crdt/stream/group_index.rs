@@ -46,8 +46,7 @@ pub(super) struct IndexedConsumer {
     /// Whether the consumer has a part.
     pub(super) exists: bool,
     pub(super) pending: PendingIds,
-    /// The time of the last attempt to read that [`Stream::note_poll`](super::Stream::note_poll)
-    /// has recorded.
+    /// The time of the last attempt to read that `Stream::note_poll` has recorded.
     pub(super) polled_ms: AtomicU64,
 }
 
