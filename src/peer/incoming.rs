@@ -259,8 +259,8 @@ impl PeerConnection {
         let shared = &self.shared;
         let affected = shared.engine_with_keys(beside, |engine, keyspace, now| {
             let affected = engine.receive(keyspace, self.id, frame, now)?;
-            let has_answered = engine.answer_ack_requests(keyspace, now);
-            Ok::<_, InputFault>(if has_answered { Affected::AllPeers } else { affected })
+            let has_sent_acks = engine.exchange_acks(keyspace, now);
+            Ok::<_, InputFault>(if has_sent_acks { Affected::AllPeers } else { affected })
         })?;
         match affected {
             Affected::Sender => shared.follow_up_with(self.peer),

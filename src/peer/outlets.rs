@@ -83,7 +83,7 @@ impl Outlets {
     ) {
         let now = cluster.now();
         let probed = engine.probe(&node.keyspace, now);
-        let asks_all = engine.ask_for_acks(&node.keyspace, now);
+        let asks_all = engine.exchange_acks(&node.keyspace, now);
         drop(beside_scripts);
         let mut outlets = self.of_connections.lock();
         let is_asked = |outlet: &Outlet| asks_all || probed.contains(&outlet.peer);

@@ -148,13 +148,13 @@ impl DrainProgress {
     }
 
     /// Records that the caller waits until peers have confirmed its writes. The next tick drains
-    /// them and asks the peers to confirm at once, and so does `ReplicationEngine::ask_for_acks`.
+    /// them and asks the peers to confirm at once, and so does `ReplicationEngine::exchange_acks`.
     pub fn note_awaited(&self) {
         self.is_awaited.store(true, Ordering::SeqCst);
     }
 
     pub(super) fn is_awaited(&self) -> bool {
-        self.is_awaited.load(Ordering::SeqCst)
+        self.is_awaited.load(Ordering::SeqCst) || self.are_disks_awaited.load(Ordering::SeqCst)
     }
 
     pub(super) fn take_awaited(&self) -> bool {

@@ -128,7 +128,7 @@ impl Ticks {
         if is_late {
             self.woke_ms = now.mono_ms;
         }
-        self.last_ms = now.mono_ms;
+        (self.last_ms, self.has_ack_request) = (now.mono_ms, false);
         is_late
     }
 

@@ -1,12 +1,14 @@
-//! Records what peers have sent, and answers them with states.
+//! Records what peers have sent, and answers them with acknowledgements and states.
 
 use super::{BatchLogs, Cluster};
 use crate::anti_entropy::PreparedAnswer;
 use crate::caller::Now;
+use crate::identity::ReplicaIdentity;
+use crate::members::MembershipView;
 use crate::peers::PeerState;
-use crate::wire::PeerFrame;
 use crate::wire::batch::{AnswerKind, DbKey, Deltas, StatesHead};
 use crate::wire::message::{ControlMessage, SyncResponse};
+use crate::wire::{PeerFrame, ReportFrames};
 use headcount_base::NodeId;
 use headcount_crdt::Key;
 use headcount_store::Keyspace;
@@ -20,6 +22,23 @@ impl BatchLogs {
             self.report_buffers();
             self.progress.copies.end();
         }
+    }
+
+    /// Sends a peer an acknowledgement and the version `report`, as far as they are due.
+    pub(crate) fn send_ack(
+        &self,
+        (node, peer): (NodeId, &mut PeerState),
+        (identity, view): (&ReplicaIdentity, &MembershipView),
+        report: Option<&mut ReportFrames>,
+        now: Now,
+    ) {
+        let (versions, is_remote) = (&self.versions, !view.is_in_my_group(node));
+        let certain = versions.certain(identity.settings().survives);
+        let arrived = |batch_log| {
+            let durable = certain.get(&batch_log).copied().filter(|_| is_remote);
+            [versions.delivered(batch_log), versions.held(batch_log), durable.unwrap_or(0)]
+        };
+        peer.acknowledge(arrived, report, self.last_batch(), now);
     }
 
     /// Forgets the keys of the multi-key commands that all members have.

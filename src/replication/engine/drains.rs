@@ -68,25 +68,15 @@ impl ReplicationEngine {
         }
     }
 
-    /// Asks the peers for the confirmations that clients wait for, which costs less than a tick.
-    /// Returns whether any client has begun to wait, so that the caller has to send the frames for
-    /// all peers. No script may run.
-    pub fn ask_for_acks(&mut self, keyspace: &Keyspace, now: Now) -> bool {
-        if !self.logs.progress.is_awaited() {
+    /// Asks for the confirmations that clients wait for, and sends the acknowledgements that peers
+    /// have asked for. That costs less than the tick which either makes due. No script may run.
+    ///
+    /// Returns whether anybody waits. The store has been drained then, and the caller has to send
+    /// the frames for all peers.
+    pub fn exchange_acks(&mut self, keyspace: &Keyspace, now: Now) -> bool {
+        if !self.logs.progress.is_awaited() && !self.ticks.has_ack_request {
             return false;
         }
-        self.drain_for_waiters(keyspace, now);
-        // A drain that has found nothing is confirmed with the last batch.
-        self.logs.publish_confirmed(self.membership.cluster(&self.peers));
-        // Under back-pressure nothing was drained.
-        if self.logs.progress.is_awaited() {
-            self.ticks.wake_soon();
-        }
-        true
-    }
-
-    /// Drains the store, and asks the peers for the confirmations that clients wait for.
-    fn drain_for_waiters(&mut self, keyspace: &Keyspace, now: Now) {
         // The flags are taken before the drain. A client that sets one later may have written after
         // the drain, so its flag has to stay for the next call.
         let can_drain = !self.logs.is_under_back_pressure();
@@ -104,6 +94,23 @@ impl ReplicationEngine {
                 peer.send_after(self.logs.last_batch(), Packet::DiskRequest(()).to_frame());
             }
         }
+        if is_awaited {
+            // A drain that has found nothing is confirmed with the last batch.
+            self.logs.publish_confirmed(self.membership.cluster(&self.peers));
+        }
+        if self.ticks.has_ack_request {
+            // An acknowledgement names its sender's last batch, and so follows the drain.
+            let (identity, view) = (self.membership.identity(), self.membership.view());
+            for (node, peer) in self.peers.iter_mut().filter(|(_, it)| it.is_ack_due(now)) {
+                self.logs.send_ack((*node, peer), (identity, view), None, now);
+            }
+            // An acknowledgement stays due while an earlier one is queued.
+            self.ticks.has_ack_request = self.peers.values().any(|peer| peer.is_ack_due(now));
+        }
+        if !can_drain || self.peers.values().any(|peer| peer.is_report_due(now)) {
+            self.ticks.wake_soon();
+        }
+        true
     }
 
     /// Drains this tick's writes, and asks the peers for the confirmations that clients wait for.
@@ -121,7 +128,9 @@ impl ReplicationEngine {
         self.garbage.give_up_fences_for_backup(now);
         self.garbage.continue_flush(keyspace, facts!(self), now);
 
-        self.drain_for_waiters(keyspace, now);
+        if !self.exchange_acks(keyspace, now) {
+            self.flush(keyspace, DrainExtent::Whole, now);
+        }
         if self.logs.outbound.batch_log().is_freeing() {
             let cluster = self.membership.cluster(&self.peers);
             self.logs.trim(cluster, self.garbage.fenced_off(), keyspace, now);

@@ -131,14 +131,21 @@ impl ReplicationEngine {
             Packet::Ties(ties) => self.peers.note_ties(node, ties, &self.logs.versions),
             Packet::SlotMap(slot_map) => self.learn_slot_map(keyspace, &slot_map),
             Packet::AckRequest(()) => {
-                // A peer of another group needs a version report only during a step of a move. A
-                // node with a disk reports to its own region as soon as more is durable.
                 let may_lack_report = !self.membership.settings().survives || peer.is_far();
                 let needs_report = is_in_my_group && may_lack_report || self.moves.is_in_step();
                 peer.note_ack_request(|log| self.logs.versions.delivered(log), needs_report);
                 self.ticks.has_ack_request = true;
             }
-            Packet::DiskRequest(()) => self.receive_disk_request(node, now),
+            Packet::DiskRequest(()) => {
+                match self.leadership.awaits_confirmation_to_leave(node, facts!(self)) {
+                    true => self.logs.persist_all(),
+                    false => self.logs.sync(),
+                }
+                // A node without a disk has nothing to sync, so its next report is the answer.
+                if !self.membership.settings().survives {
+                    self.ticks.wake_now(now);
+                }
+            }
             Packet::Synced(message) => {
                 self.synced.receive(node, message, facts!(self));
                 self.ticks.wake_now(now);
@@ -155,17 +162,6 @@ impl ReplicationEngine {
             }
         }
         self.carry_out(effects);
-    }
-
-    fn receive_disk_request(&mut self, node: NodeId, now: Now) {
-        match self.leadership.awaits_confirmation_to_leave(node, facts!(self)) {
-            true => self.logs.persist_all(),
-            false => self.logs.sync(),
-        }
-        // A node without a disk has nothing to sync, so its next report is the answer.
-        if !self.membership.settings().survives {
-            self.ticks.wake_now(now);
-        }
     }
 
     /// Handles a packet, and finds out to whom this node may have something to send after it.

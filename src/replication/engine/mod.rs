@@ -196,8 +196,11 @@ impl ReplicationEngine {
                 }
                 Effect::Logs(effect) => self.logs.apply(effect),
                 Effect::Acknowledge(node, now) => {
-                    self.peers.with(node, |peer| peer.heartbeat_soon());
-                    self.send_ack(node, None, now);
+                    let identity = self.membership.identity();
+                    self.peers.with(node, |peer| {
+                        peer.heartbeat_soon();
+                        self.logs.send_ack((node, peer), (identity, view), None, now);
+                    });
                 }
                 Effect::WakeSoon => self.ticks.wake_soon(),
                 Effect::EntryMerged { before, after, now } => {

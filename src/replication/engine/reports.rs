@@ -6,32 +6,9 @@ use crate::journal::Journal;
 use crate::peers::{PeerState, UrgentFacts};
 use crate::wire::message::{TrailingField, VersionReport};
 use crate::wire::{ReportFrames, VersionVector, vector};
-use headcount_base::{NodeId, assert_rule};
-use headcount_store::{DrainExtent, Keyspace};
-use smallvec::SmallVec;
+use headcount_base::assert_rule;
 
 impl ReplicationEngine {
-    /// Sends the acknowledgements that peers have asked for, in place of the tick that their
-    /// requests have made due. Returns whether there were any, so that the caller has to send the
-    /// frames for all peers. No script may run.
-    pub fn answer_ack_requests(&mut self, keyspace: &Keyspace, now: Now) -> bool {
-        if !self.ticks.has_ack_request {
-            return false;
-        }
-        // An acknowledgement also says up to which batch its sender has written.
-        self.flush(keyspace, DrainExtent::Whole, now);
-        let due = self.peers.iter().filter(|(_, it)| it.is_ack_due(now));
-        for node in SmallVec::<NodeId, 4>::from_iter(due.map(|(node, _)| *node)) {
-            self.send_ack(node, None, now);
-        }
-        // An acknowledgement stays due while an earlier one is queued.
-        self.ticks.has_ack_request = self.peers.values().any(|peer| peer.is_ack_due(now));
-        if self.peers.values().any(|peer| peer.is_report_due(now)) {
-            self.ticks.wake_soon();
-        }
-        true
-    }
-
     /// Sends the heartbeats, acknowledgements and version reports that are due.
     pub(super) fn send_acks(&mut self, now: Now) {
         self.logs.close_batch(self.membership.cluster(&self.peers));
@@ -57,22 +34,10 @@ impl ReplicationEngine {
         }
         let is_due = self.peers.values().any(|peer| peer.is_report_due(now));
         let mut report = is_due.then(|| ReportFrames::new(self.version_report()));
-        let due = self.peers.iter().filter(|(_, it)| it.ack_due_ms() <= now.mono_ms);
-        for node in Vec::from_iter(due.map(|(node, _)| *node)) {
-            self.send_ack(node, report.as_mut(), now);
+        let (identity, view) = (self.membership.identity(), self.membership.view());
+        for (node, peer) in self.peers.iter_mut().filter(|(_, it)| it.ack_due_ms() <= now.mono_ms) {
+            self.logs.send_ack((*node, peer), (identity, view), report.as_mut(), now);
         }
-    }
-
-    /// Sends a peer an acknowledgement and the version `report`, as far as they are due.
-    pub(super) fn send_ack(&mut self, node: NodeId, report: Option<&mut ReportFrames>, now: Now) {
-        let (versions, last) = (&self.logs.versions, self.logs.last_batch());
-        let certain = versions.certain(self.membership.settings().survives);
-        let is_remote = !self.membership.view().is_in_my_group(node);
-        let arrived = |batch_log| {
-            let durable = certain.get(&batch_log).copied().filter(|_| is_remote);
-            [versions.delivered(batch_log), versions.held(batch_log), durable.unwrap_or(0)]
-        };
-        self.peers.with(node, |peer| peer.acknowledge(arrived, report, last, now));
     }
 
     pub(super) fn version_report(&self) -> VersionReport {

@@ -131,14 +131,14 @@ fn a_write_that_is_awaited_is_confirmed_without_a_tick() {
     let progress = writer.engine.handles().progress;
     writer.count(b"views", 4_100);
     let drain = progress.ticket();
-    assert!(!writer.engine.ask_for_acks(&writer.keyspace, at(4_100)), "nobody waits");
+    assert!(!writer.engine.exchange_acks(&writer.keyspace, at(4_100)), "nobody waits");
 
     progress.note_awaited();
-    assert!(writer.engine.ask_for_acks(&writer.keyspace, at(4_100)));
+    assert!(writer.engine.exchange_acks(&writer.keyspace, at(4_100)));
     hand_over(writer, peer, there, 4_100);
     assert!(peer.is_due(4_100), "a caller that does not answer has to tick");
-    assert!(peer.engine.answer_ack_requests(&peer.keyspace, at(4_100)));
-    assert!(!peer.engine.answer_ack_requests(&peer.keyspace, at(4_100)));
+    assert!(peer.engine.exchange_acks(&peer.keyspace, at(4_100)));
+    assert!(!peer.engine.exchange_acks(&peer.keyspace, at(4_100)));
     hand_over(peer, writer, back, 4_100);
     assert_eq!(peer.value(b"views", 4_100), "1");
     assert_eq!((progress.confirmed_by(drain, Copies::Nodes), progress.received_by(drain)), (1, 1));

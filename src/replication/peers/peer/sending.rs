@@ -57,6 +57,9 @@ impl PeerState {
 
     /// Schedules the answer to the peer's request for an acknowledgement, and a version report if
     /// the peer `needs_report`. `delivered` returns the last batch that has arrived of a batch log.
+    ///
+    /// A peer of another group needs a report only during a step of a move. One in the region of a
+    /// node with a disk needs none, because it gets a report as soon as more is durable.
     pub(crate) fn note_ack_request(
         &mut self,
         delivered: impl FnOnce(Replica) -> u64,
