@@ -83,7 +83,7 @@ pub use list_view::ListView;
 pub use local_contribution::{LocalContribution, LocalFloat, LocalScore};
 pub use members::{FullMembers, Members};
 pub use overlay::Overlay;
-pub(crate) use overlay::{BitOverlay, Overlays, Raised, RegisterOverlay, WIDE};
+pub(crate) use overlay::{BitOverlay, Overlays, Raised, RegisterOverlay};
 pub use plain::{Plain, PlainCell};
 pub use position::position_stamp;
 pub use progress::{CellProgress, Fate, Progress};

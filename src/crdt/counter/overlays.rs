@@ -2,8 +2,7 @@
 
 use super::Counter;
 use crate::{
-    BitOverlay, Due, Overlays, Raised, Register, RegisterOverlay, StringParts, Tombstones, Visible,
-    Write,
+    BitOverlay, Due, Overlays, Register, RegisterOverlay, StringParts, Tombstones, Visible, Write,
 };
 use headcount_base::Replica;
 
@@ -84,13 +83,13 @@ impl Counter {
     /// Writes one bit over the string.
     pub(crate) fn put_bit(&mut self, write: &Write, position: u32, bit: bool) {
         self.note_creation(write.stamp());
-        self.overlays.get_or_insert_default().bits.put(write, position, bit);
+        self.overlays.get_or_insert_default().bits.put(write, position.into(), bit);
     }
 
-    /// Writes a cell that raises the register at `position`, or a wide cell.
-    pub(crate) fn raise_register(&mut self, write: &Write, position: u32, raised: Raised) {
+    /// The registers over the string, for a write that raises some.
+    pub(crate) fn registers_to_raise(&mut self, write: &Write) -> &mut RegisterOverlay {
         self.note_creation(write.stamp());
-        self.overlays.get_or_insert_default().registers.put(write, position, raised);
+        &mut self.overlays.get_or_insert_default().registers
     }
 
     /// Takes the delta for the batch log of `me`. It is the whole counter, except in one with

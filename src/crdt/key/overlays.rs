@@ -2,7 +2,7 @@
 
 use super::{Deadline, Key};
 use crate::hll::Registers;
-use crate::{Counter, Generation, Raised, WIDE, Write};
+use crate::{Generation, Raised, RegisterOverlay, Write};
 
 impl Generation {
     /// Whether bits or registers are live.
@@ -51,22 +51,22 @@ impl Key {
     /// Raises registers over the visible string, which must be a HyperLogLog or missing (PFADD,
     /// PFMERGE). A string with bits over it is first flattened into the base, as by SET.
     pub fn raise_registers(&mut self, write: &Write, raised: impl IntoIterator<Item = (u16, u8)>) {
-        let counter = self.counter_for_registers(write);
+        let registers = self.registers_to_raise(write);
         for (register, rank) in raised {
-            counter.raise_register(write, register.into(), Raised::One(rank));
+            registers.put(write, register.into(), Raised::One(rank));
         }
     }
 
     /// Like [`Key::raise_registers`], but writes one wide cell for all registers, of which there
     /// must be at least one. All members must know wide cells.
     pub fn raise_together(&mut self, write: &Write, raised: Registers) {
-        self.counter_for_registers(write).raise_register(write, WIDE, raised.into());
+        self.registers_to_raise(write).put_wide(write, raised);
     }
 
-    fn counter_for_registers(&mut self, write: &Write) -> &mut Counter {
+    fn registers_to_raise(&mut self, write: &Write) -> &mut RegisterOverlay {
         self.clear_deadlines_if_missing(write);
         self.flatten_if(write, Generation::blocks_registers);
-        &mut self.writable(write).counter
+        self.writable(write).counter.registers_to_raise(write)
     }
 
     /// Replaces the value by its visible string, as a SET of that string would, if `blocks` is true

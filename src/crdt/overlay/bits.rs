@@ -4,7 +4,7 @@ use super::plane::{CHUNK_BYTES, Chunk, NO_BITS, Plane};
 use super::{Later, OverlayCells};
 use crate::vector::combine;
 use crate::wire::{Decoder, Encoder};
-use headcount_base::Tag;
+use headcount_base::Replica;
 use headcount_base::codec::Malformed;
 use std::ops::Range;
 
@@ -88,22 +88,24 @@ impl Bitmap {
 impl OverlayCells for Bitmap {
     type Key = u32;
     type Value = bool;
-    const POSITION_MAX: u32 = u32::MAX;
+    const POSITION_MAX: u64 = u32::MAX as u64;
+    const WIDE_MIN: u64 = u64::MAX;
     const REPLACES: bool = true;
 
-    fn key(position: u32, _tag: Tag) -> u32 {
-        position
+    fn key(position: u64, _writer: Replica) -> u32 {
+        position as u32
     }
 
-    fn position(key: u32) -> u32 {
-        key
+    fn position(key: u32) -> u64 {
+        key.into()
     }
 
     fn is_below(value: &bool, other: &bool) -> bool {
         !value && *other
     }
 
-    fn put(&mut self, position: u32, &bit: &bool) {
+    fn put(&mut self, position: u64, &bit: &bool) {
+        let position = position as u32;
         if self.plane(bit).get(position) {
             return;
         }
@@ -113,11 +115,12 @@ impl OverlayCells for Bitmap {
         self.len_bytes = self.len_bytes.max(position as usize / 8 + 1);
     }
 
-    fn positions(position: u32, _value: &bool) -> impl Iterator<Item = u32> {
+    fn positions(position: u64, _value: &bool) -> impl Iterator<Item = u64> {
         std::iter::once(position)
     }
 
-    fn clear(&mut self, position: u32) {
+    fn clear(&mut self, position: u64) {
+        let position = position as u32;
         self.remove(position, true);
         self.remove(position, false);
         if self.len_bytes == position as usize / 8 + 1 {
@@ -135,7 +138,7 @@ impl OverlayCells for Bitmap {
                 let mine = *self.plane(bit).chunk(number).unwrap_or(NO_BITS);
                 for position in positions(number, theirs, &mine) {
                     if theirs_win || self.get(position).is_none() {
-                        self.put(position, &bit);
+                        self.put(position.into(), &bit);
                     }
                 }
             }
@@ -200,7 +203,7 @@ impl OverlayCells for Bitmap {
         out.byte(u8::from(*value));
     }
 
-    fn decode_value(_position: u32, from: &mut Decoder<'_>) -> Result<bool, Malformed> {
+    fn decode_value(_position: u64, from: &mut Decoder<'_>) -> Result<bool, Malformed> {
         bool::try_from(from.byte()?).map_err(|_| Malformed("a value out of range"))
     }
 }
@@ -244,8 +247,8 @@ mod tests {
             let mut written = std::collections::BTreeMap::new();
             for (position, bit) in steps {
                 match bit {
-                    Some(bit) => bits.put(position, &bit),
-                    None => bits.clear(position),
+                    Some(bit) => bits.put(position.into(), &bit),
+                    None => bits.clear(position.into()),
                 }
                 written.insert(position, bit);
             }

@@ -3,7 +3,7 @@
 use crate::ReplicaMap;
 use crate::wire::{Decoder, Encoder};
 use headcount_base::codec::Malformed;
-use headcount_base::{Stamp, Tag};
+use headcount_base::{Replica, Stamp};
 use std::fmt::Debug;
 
 /// The visible cells of an overlay, without tags.
@@ -14,20 +14,22 @@ pub trait OverlayCells: Clone + Debug + Default + PartialEq + Eq {
     /// What a cell writes.
     type Value: Clone + Debug + PartialEq;
     /// The highest valid position.
-    const POSITION_MAX: u32;
+    const POSITION_MAX: u64;
+    /// The lowest position of a wide cell, whose value writes many positions.
+    const WIDE_MIN: u64;
     /// Whether a new value replaces the old one. Otherwise the higher of the two is visible.
     const REPLACES: bool;
 
-    fn key(position: u32, tag: Tag) -> Self::Key;
-    fn position(key: Self::Key) -> u32;
-    /// Whether `value` is lower than another value of the same cell.
+    fn key(position: u64, writer: Replica) -> Self::Key;
+    fn position(key: Self::Key) -> u64;
+    /// Whether `value` lacks something that another value of the same cell has.
     fn is_below(value: &Self::Value, other: &Self::Value) -> bool;
     /// Makes a value visible.
-    fn put(&mut self, position: u32, value: &Self::Value);
+    fn put(&mut self, position: u64, value: &Self::Value);
     /// The positions at which `put` writes.
-    fn positions(position: u32, value: &Self::Value) -> impl Iterator<Item = u32>;
+    fn positions(position: u64, value: &Self::Value) -> impl Iterator<Item = u64>;
     /// Removes the visible value.
-    fn clear(&mut self, position: u32);
+    fn clear(&mut self, position: u64);
     /// Adds the visible cells of `other`. Where both have a value, `later` may decide which one
     /// wins.
     fn join(&mut self, other: &Self, later: Option<Later>);
@@ -42,7 +44,7 @@ pub trait OverlayCells: Clone + Debug + Default + PartialEq + Eq {
     fn decode(from: &mut Decoder<'_>) -> Result<Self, Malformed>;
     fn encode_value(value: &Self::Value, out: &mut Encoder);
     /// Reads what `encode_value` wrote for a cell at `position`.
-    fn decode_value(position: u32, from: &mut Decoder<'_>) -> Result<Self::Value, Malformed>;
+    fn decode_value(position: u64, from: &mut Decoder<'_>) -> Result<Self::Value, Malformed>;
 }
 
 /// Which of two merged states has seen strictly more than the other.

@@ -145,9 +145,9 @@ impl<C: OverlayCells> Overlay<C> {
         self.unstable.insert(key, unstable);
     }
 
-    pub(super) fn add_received(&mut self, position: u32, tag: Tag, value: Option<C::Value>) {
+    pub(super) fn add_received(&mut self, position: u64, tag: Tag, value: Option<C::Value>) {
         let gc_cycle = GcCycle::default();
-        self.add_unstable(C::key(position, tag), UnstableCell { tag, value, gc_cycle });
+        self.add_unstable(C::key(position, tag.replica), UnstableCell { tag, value, gc_cycle });
     }
 
     pub(super) fn stamps(&self) -> [&ReplicaMap<Stamp>; 4] {
@@ -164,7 +164,7 @@ mod tests {
 
     fn set_bit(overlay: &mut BitOverlay, node: u32) {
         let tag = Tag::new(Stamp::at_ms(node.into()), Replica { node, epoch: 1 });
-        overlay.put(&Write::new(1, tag, Tombstones::KEEP), node, true);
+        overlay.put(&Write::new(1, tag, Tombstones::KEEP), node.into(), true);
     }
 
     /// Returns the overlay after a deletion, and the part of it that a peer forwards.

@@ -34,7 +34,7 @@ mod wire;
 pub(crate) use bits::Bitmap;
 pub(crate) use overlays::Overlays;
 pub(crate) use plane::PAGE_BYTES;
-pub(crate) use registers::{Raised, RegisterRanks, WIDE};
+pub(crate) use registers::{Raised, RegisterRanks};
 
 use super::canonical::hash_tag;
 use super::{GcCycle, ReplicaMap, Tombstones, Write};
@@ -144,9 +144,9 @@ impl<C: OverlayCells> Overlay<C> {
     }
 
     /// Writes a cell. The tag must be later than all tags in the overlay.
-    pub(crate) fn put(&mut self, write: &Write, position: u32, value: C::Value) {
+    pub(crate) fn put(&mut self, write: &Write, position: u64, value: C::Value) {
         let (tag, gc_cycle) = (write.tag, write.tombstones.gc_cycle());
-        let key = C::key(position, tag);
+        let key = C::key(position, tag.replica);
         let (visible, unstable) = self.cells_mut();
         visible.put(position, &value);
         let cell = unstable.entry(key).or_insert(UnstableCell { tag, value: None, gc_cycle });
@@ -291,8 +291,12 @@ impl<C: OverlayCells> Overlay<C> {
     }
 
     pub(crate) fn unstable_bytes(&self) -> usize {
-        let values = self.unstable.values().filter_map(|it| it.value.as_ref().map(C::value_bytes));
+        let values = self.wide_cells().filter_map(|(_, it)| it.value.as_ref().map(C::value_bytes));
         self.unstable.len() * size_of::<(C::Key, UnstableCell<C::Value>)>() + values.sum::<usize>()
+    }
+
+    fn wide_cells(&self) -> impl Iterator<Item = (&C::Key, &UnstableCell<C::Value>)> {
+        self.unstable.iter().rev().take_while(|(key, _)| C::position(**key) >= C::WIDE_MIN)
     }
 
     /// The latest stamp of each writer's cells, unless the reset vector covers it.

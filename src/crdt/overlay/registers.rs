@@ -1,19 +1,18 @@
 //! Registers of a HyperLogLog, as an overlay.
 //!
-//! A write that raises many registers, such as PFMERGE, is a single *wide* cell. Each wide cell has
-//! its own key and never changes, so it merges as a cell for each of its registers would.
+//! A write that raises many registers, such as PFMERGE, is a single *wide* cell, at a position
+//! beyond the registers. A wide cell never changes while it is live, so it merges as a cell for
+//! each of its registers would.
 
-use super::{Later, OverlayCells};
+use super::{Later, Overlay, OverlayCells};
+use crate::Write;
 use crate::hll::{RANK_LIMIT, REGISTERS, Registers};
 use crate::vector::vectorized;
 use crate::wire::{Decoder, Encoder};
 use either::{Left, Right};
+use headcount_base::Replica;
 use headcount_base::codec::Malformed;
-use headcount_base::{Replica, Tag};
 use std::sync::Arc;
-
-/// The position of all wide cells.
-pub(crate) const WIDE: u32 = REGISTERS as u32;
 
 /// The visible registers, and the sum of their hashes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -52,40 +51,42 @@ impl RegisterRanks {
 }
 
 impl OverlayCells for RegisterRanks {
-    /// The register and the writer. A wide cell has a higher number, which its stamp makes unique.
     type Key = (u64, Replica);
     type Value = Raised;
-    const POSITION_MAX: u32 = WIDE;
+    const POSITION_MAX: u64 = u64::MAX;
+    const WIDE_MIN: u64 = REGISTERS as u64;
     const REPLACES: bool = false;
 
-    fn key(position: u32, tag: Tag) -> (u64, Replica) {
-        let beyond = if position == WIDE { tag.stamp.0 } else { 0 };
-        (u64::from(position).saturating_add(beyond), tag.replica)
+    fn key(position: u64, writer: Replica) -> (u64, Replica) {
+        (position, writer)
     }
 
-    fn position((number, _): (u64, Replica)) -> u32 {
-        number.min(WIDE.into()) as u32
+    fn position((position, _): (u64, Replica)) -> u64 {
+        position
     }
 
     fn is_below(value: &Raised, other: &Raised) -> bool {
-        matches!((value, other), (Raised::One(rank), Raised::One(other)) if rank < other)
+        match (value, other) {
+            (Raised::One(rank), Raised::One(other)) => rank < other,
+            _ => value != other,
+        }
     }
 
-    fn put(&mut self, position: u32, value: &Raised) {
+    fn put(&mut self, position: u64, value: &Raised) {
         match value {
             Raised::One(rank) => self.raise(position as u16, *rank),
             Raised::Many(registers) => self.raise_all(registers),
         }
     }
 
-    fn positions(position: u32, value: &Raised) -> impl Iterator<Item = u32> {
+    fn positions(position: u64, value: &Raised) -> impl Iterator<Item = u64> {
         match value {
             Raised::One(_) => Left(std::iter::once(position)),
             Raised::Many(registers) => Right(registers.each().map(|(register, _)| register.into())),
         }
     }
 
-    fn clear(&mut self, position: u32) {
+    fn clear(&mut self, position: u64) {
         let register = position as u16;
         self.digest = self.digest.wrapping_sub(hash(register, self.registers.get(register)));
         self.registers.clear(register);
@@ -130,12 +131,29 @@ impl OverlayCells for RegisterRanks {
         }
     }
 
-    fn decode_value(position: u32, from: &mut Decoder<'_>) -> Result<Raised, Malformed> {
+    fn decode_value(position: u64, from: &mut Decoder<'_>) -> Result<Raised, Malformed> {
         let value = match position {
-            WIDE => Some(Registers::decode(from)?).filter(|it| !it.is_empty()).map(Raised::from),
+            Self::WIDE_MIN.. => {
+                Some(Registers::decode(from)?).filter(|it| !it.is_empty()).map(Raised::from)
+            }
             _ => Some(from.byte()?).filter(|rank| *rank <= RANK_LIMIT).map(Raised::One),
         };
         value.ok_or(Malformed("a value out of range"))
+    }
+}
+
+impl Overlay<RegisterRanks> {
+    /// Writes a wide cell. It takes the place of one of its writer that is reset, so that a key
+    /// which is deleted and merged again and again does not collect tombstones. Any other place
+    /// must be new, because a peer may still have a cell that has become stable here.
+    pub(crate) fn put_wide(&mut self, write: &Write, registers: Registers) {
+        let mut known = self.wide_cells().take_while(|_| !self.reset_vector.is_empty());
+        let reset =
+            known.find(|((_, writer), it)| *writer == write.replica() && it.value.is_none());
+        let new = RegisterRanks::WIDE_MIN.saturating_add(write.stamp().0);
+        let position = reset.map_or(new, |((position, _), _)| *position);
+        drop(known);
+        self.put(write, position, registers.into());
     }
 }
 

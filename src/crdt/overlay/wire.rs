@@ -23,7 +23,7 @@ impl<C: OverlayCells> Overlay<C> {
         let mut last = 0;
         for (key, unstable) in &self.unstable {
             let position = C::position(*key);
-            out.varint(u64::from(position - last));
+            out.varint(position - last);
             last = position;
             out.replica_and(
                 unstable.tag.replica,
@@ -47,7 +47,7 @@ impl<C: OverlayCells> Overlay<C> {
         let mut last = 0_u64;
         for _ in 0..from.reader().count(UNSTABLE_BYTES_MIN)? {
             last = last.saturating_add(from.varint()?);
-            let position = u32::try_from(last).ok().filter(|position| *position <= C::POSITION_MAX);
+            let position = Some(last).filter(|position| *position <= C::POSITION_MAX);
             let position = position.ok_or(Malformed("a cell out of range"))?;
             let (replica, flags) = from.replica_and(FLAG_BITS)?;
             let tag = Tag::new(from.stamp()?, replica);
@@ -56,7 +56,7 @@ impl<C: OverlayCells> Overlay<C> {
             if overlay
                 .unstable
                 .last_key_value()
-                .is_some_and(|(last, _)| *last >= C::key(position, tag))
+                .is_some_and(|(last, _)| *last >= C::key(position, replica))
             {
                 return Err(Malformed("cells out of order"));
             }

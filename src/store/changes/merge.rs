@@ -143,7 +143,8 @@ impl Keyspace {
             return self.merge_in_place(shard, key, &theirs, now_ms);
         }
         let before = position.map_or(EntrySummary::NOTHING, |_| EntrySummary::of(entry));
-        let meets_patches = matches!(theirs, DecodedState::Plain(_)) && entry.is_sent_in_patches();
+        let meets_patches =
+            matches!(theirs, DecodedState::Plain(it) if entry.has_own_long_string_from(it.created));
         if before.next_sweep_ms <= now_ms || entry.flags.has(EXPIRED) || meets_patches {
             return None;
         }

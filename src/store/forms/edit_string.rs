@@ -56,6 +56,12 @@ impl Entry {
         matches!(&*self.state, State::Growing(it) if it.has_sole_writer()) && !self.is_of_another()
     }
 
+    /// Whether the entry has a string that may be patched, and that this node has written at
+    /// `stamp` or later.
+    pub(crate) fn has_own_long_string_from(&self, stamp: Stamp) -> bool {
+        matches!(&*self.state, State::Growing(it) if it.stamp() >= stamp) && !self.is_of_another()
+    }
+
     /// Passes the key's name and a patch with the changes since the last drain to `sink`. A changed
     /// deadline follows as a second delta. Returns false if the whole key has to be drained.
     pub(crate) fn drain_patch(

@@ -227,6 +227,25 @@ fn an_append_that_has_won_over_a_set_wins_again_in_a_replay() {
     agree_and_survive_a_restart(&[Set(1), Drain(1), Overwrite(0, None), Deliver(1, 0)]);
 }
 
+/// The SET loses before the writer has been alone for long enough, and the next append comes after.
+#[test]
+fn a_set_that_loses_just_before_the_first_patch_loses_in_a_replay() {
+    let mut stores = Stores::new();
+    let key = KeyRef::new(0, NAME);
+    for (node, now_ms) in [(0, 1_000), (1, 1_010)] {
+        let mut keys = stores.keyspaces[node].open(key, Mode::Exclusive, now_ms);
+        keys.set_string(key, &noise(5_000), Deadline::Keep);
+        drop(keys);
+        stores.drain(node);
+    }
+    overwrite(&stores.keyspaces[0], None, b"before", 1_050);
+    let set = stores.in_flight[1][0].pop_front().expect("a delta");
+    assert!(stores.merge(0, set));
+    overwrite(&stores.keyspaces[0], None, b"after", 1_120);
+    stores.drain(0);
+    assert!(stores.replayed(0).is_some_and(|string| string.ends_with(b"beforeafter")));
+}
+
 proptest! {
     #[test]
     fn nodes_show_only_strings_that_were_written_and_agree_after_a_restart(steps in steps()) {

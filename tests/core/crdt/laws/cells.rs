@@ -76,6 +76,22 @@ fn a_deletion_of_stable_cells_removes_them_where_they_are_unstable() {
     }
 }
 
+/// A scratch key is merged and deleted again and again, while no tombstone can be collected.
+#[test]
+fn a_wide_cell_takes_the_place_of_a_deleted_one() {
+    let (mut scratch, mut peer, mut sizes) = (Key::default(), Key::default(), Vec::new());
+    for round in 1..100_u16 {
+        let raised = hll::Registers::of_list(vec![(round, 1), (500, 2)]);
+        scratch.delete(&write(u64::from(round) * 2, 1));
+        scratch.raise_together(&write(u64::from(round) * 2 + 1, 1), raised.clone());
+        let delta = scratch.take_delta(Replica { node: 1, epoch: 1 });
+        peer.merge(&delta, Tombstones::KEEP);
+        assert_eq!(string(&peer), Some(raised.to_text(3_000)));
+        sizes.push([scratch.heap_bytes(), delta.heap_bytes(), peer.heap_bytes()]);
+    }
+    assert_eq!(sizes[98], sizes[5]);
+}
+
 /// A repeated DEL, from a node that has not collected the tombstone yet, must not remove a cell
 /// that became stable after it, even if another node's clock gave that cell an earlier stamp.
 #[test]
