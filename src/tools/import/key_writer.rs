@@ -108,14 +108,10 @@ impl KeyWriter<'_> {
         self.end(key).map(drop)
     }
 
-    /// Counts a library if an import would refuse to replace one of the same name.
-    fn check_library(&mut self, code: &[u8]) {
-        if self.sender.existing != ExistingKeys::Refuse {
-            return;
-        }
-        // If the server does not list its libraries, FUNCTION LOAD finds the clash.
-        let known = libraries(self.sender.runner).unwrap_or_default();
-        if known.iter().any(|known| library_name(known) == library_name(code)) {
+    /// Counts a library if an import would refuse to replace a `known` one of the same name.
+    fn check_library(&mut self, code: &[u8], known: &[Vec<u8>]) {
+        let has_name = |known: &Vec<u8>| library_name(known) == library_name(code);
+        if self.sender.existing == ExistingKeys::Refuse && known.iter().any(has_name) {
             let summary = self.summary();
             summary.kept_libraries += 1;
             let name = shown(library_name(code).unwrap_or_default());
@@ -123,9 +119,16 @@ impl KeyWriter<'_> {
         }
     }
 
+    /// Loads a library. One that the server has already, with the same code, counts as loaded.
     pub(crate) fn library(&mut self, code: &[u8]) -> Result<(), ImportError> {
+        // If the server does not list its libraries, FUNCTION LOAD finds the clash.
+        let known = libraries(self.sender.runner).unwrap_or_default();
+        if known.iter().any(|known| known == code) {
+            self.summary().libraries += 1;
+            return Ok(());
+        }
         if self.sender.is_check {
-            self.check_library(code);
+            self.check_library(code, &known);
             return Ok(());
         }
         let load: [&[u8]; 3] = [b"FUNCTION", b"LOAD", b"REPLACE"];

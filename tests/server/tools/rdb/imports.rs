@@ -359,6 +359,17 @@ fn a_library_or_a_key_of_the_same_file_is_not_overwritten() {
     assert_eq!(show(&mut client, &["GET", "a"]), "\"0\"");
 }
 
+/// Applications load their library when they start, which may be before the import.
+#[test]
+fn a_library_with_the_same_code_is_no_clash() {
+    let server = Server::headcount(&[]);
+    let code = "#!lua name=lib\nredis.register_function('f', function() return 1 end)";
+    let mut client = server.connect();
+    run(&mut client, &["FUNCTION", "LOAD", code]);
+    imported(&file_at(&server, &[(245, text(code.as_bytes())), string("a", "0")]), &server, "");
+    assert_eq!(show(&mut client, &["GET", "a"]), "\"0\"");
+}
+
 #[test]
 fn a_full_server_ends_it() {
     let server = Server::headcount(&["--maxmemory", "1mb"]);
