@@ -61,6 +61,8 @@ impl<V: Value> Collection<V> {
         }
         let mut gaps = std::mem::take(&mut tracking.gaps);
         gaps.0.retain(|gap| gap.latest.stamp > tracking.seen(gap.latest.replica));
+        // A state that arrives in parts opens a gap for each of its writers, until the last part.
+        gaps.0.shrink_to(2 * gaps.0.len());
         tracking.gaps = gaps;
     }
 
@@ -97,5 +99,20 @@ mod tests {
             |epoch| Dot::new(Replica { node: 1, epoch }, Stamp(5), DotState::Live(Expiry::NONE));
         assert_eq!(gaps_after(&[dot(2)]), 1);
         assert_eq!(gaps_after(&[dot(1).killed(), dot(2)]), 0);
+    }
+
+    #[test]
+    fn closed_gaps_take_no_memory() {
+        let dot =
+            |node| Dot::new(Replica { node, epoch: 1 }, Stamp(5), DotState::Live(Expiry::NONE));
+        let entries = (1..100).map(|node| Member::new([dot(node)].into_iter().collect(), ()));
+        let mut collection = Collection::<()>::default();
+        collection.tracking.get_or_insert_default();
+        collection.note_gaps(None, entries.map(Cow::Owned), GcCycle(1));
+        assert_eq!(collection.gaps_since(GcCycle(1)).count(), 99);
+        let tracking = collection.tracking.get_or_insert_default();
+        (1..100).for_each(|node| tracking.raise_seen(dot(node).replica, Stamp(5)));
+        collection.note_gaps(None, std::iter::empty(), GcCycle(1));
+        assert_eq!(collection.tracking.map(|it| it.gaps.heap_bytes()), Some(0));
     }
 }
