@@ -33,7 +33,7 @@ fn history_bytes(payload_len: usize) -> usize {
 /// A control message up to this size is compressed against only so much of the history, in which
 /// it finds the last message of its kind.
 const TINY_BYTES: usize = 64;
-const TINY_HISTORY_BYTES: usize = 384;
+const TINY_HISTORY_BYTES: usize = 768;
 
 /// The latest small payloads on a connection, for each of [`KINDS`]. Both ends have the same.
 #[derive(Debug, Default)]
