@@ -221,6 +221,7 @@ impl Packable for ListElement {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::MemberCursor;
     use headcount_base::{Replica, Tag};
     use proptest::prelude::*;
     use std::collections::BTreeMap;
@@ -236,13 +237,13 @@ mod tests {
     }
 
     fn copy_in_parts(list: &List, count: usize, mut between: impl FnMut(&List)) -> List {
-        let (mut copy, mut cursor) = (list.part_from(None, count).0, 0);
+        let (mut copy, mut cursor) = (list.part_from(None, count).0, MemberCursor::Start);
         assert!(copy.is_empty());
         loop {
-            let (part, next) = list.part_from(Some(cursor), count);
+            let (part, next) = list.part_from(Some(&cursor), count);
             between(&part);
             copy.merge(&part, Tombstones::KEEP);
-            if next == 0 {
+            if next == MemberCursor::End {
                 return copy;
             }
             cursor = next;
@@ -256,6 +257,12 @@ mod tests {
             let end = if at_ms % 3 == 0 { End::Left } else { End::Right };
             let mut writer = ListWriter::new(write(at_ms, 1));
             let position = writer.pushed(&list, end);
+            list.put_in(writer.write(), &position, b"job");
+        }
+        // The positions of one write begin alike.
+        let mut writer = ListWriter::new(write(1_000, 1));
+        for _ in 0..1_000 {
+            let position = writer.pushed(&list, End::Right);
             list.put_in(writer.write(), &position, b"job");
         }
         let copy = copy_in_parts(&list, 10, |part| assert!(part.len() <= 10));

@@ -6,7 +6,7 @@ use super::canonical::CanonicalForm;
 use super::wire::Encoder;
 use super::{
     CausalContext, Collections, DeadlineRegister, Due, Fold, FoldSearch, FoldStep, GcCycle, Kind,
-    MemberScan, MembersDelta, Merged, Postponed, RetiredWriters, Tombstones, Write,
+    MemberCursor, MemberScan, MembersDelta, Merged, Postponed, RetiredWriters, Tombstones, Write,
 };
 use headcount_base::{Name, Replica, Stamp, Tag};
 
@@ -96,7 +96,11 @@ pub trait Members {
     }
     /// Returns a part of the whole state and the next cursor ([`Collection::part_from`]). Returns
     /// `None` for forms that are always read as a whole.
-    fn part_from(&self, _cursor: Option<u64>, _count: usize) -> Option<(Collections, u64)> {
+    fn part_from(
+        &self,
+        _cursor: Option<&MemberCursor>,
+        _count: usize,
+    ) -> Option<(Collections, MemberCursor)> {
         None
     }
     /// A copy of the whole collection.

@@ -331,7 +331,7 @@ fn digit_between(low: u64, high: Option<u64>, newer: Ordering) -> Option<u64> {
 }
 
 /// The bytes of a position from `at` on as one number, padded with zeros.
-pub(crate) fn digit(name: &[u8], at: usize) -> u64 {
+fn digit(name: &[u8], at: usize) -> u64 {
     let mut digit = [0; DIGIT_BYTES];
     let bytes = name.get(at..).unwrap_or_default();
     digit.iter_mut().zip(bytes).for_each(|(digit, byte)| *digit = *byte);

@@ -1,7 +1,7 @@
 //! A collection in the smaller of its two forms.
 
 use super::counts::BUSY_PACKED_MAX;
-use super::{Collection, Index, MemberDeadline, Merged, Packed, Structured, Value};
+use super::{Collection, Index, MemberCursor, MemberDeadline, Merged, Packed, Structured, Value};
 use crate::wire::Encoder;
 use crate::{Collections, FullMembers, Kind, Members, MembersDelta, Tombstones, Write};
 use headcount_base::{Replica, SlimBox, Stamp, Tag, prefetch};
@@ -300,7 +300,11 @@ impl<V: Value> Members for Compact<V> {
         Box::new(self.full_mut().take_delta(me)).into()
     }
 
-    fn part_from(&self, cursor: Option<u64>, count: usize) -> Option<(Collections, u64)> {
+    fn part_from(
+        &self,
+        cursor: Option<&MemberCursor>,
+        count: usize,
+    ) -> Option<(Collections, MemberCursor)> {
         let Compact::Full(full) = self else { return None };
         let (part, next) = Collection::part_from(full, cursor, count);
         Some((Box::new(part).into(), next))

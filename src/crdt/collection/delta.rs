@@ -15,16 +15,12 @@ use super::tracking::{DeltaTracking, DotRange};
 use super::unsent::UnsentMembers;
 use super::wire::{CollectionHead, encode_member};
 use super::{Collection, MemberCursor, MemberScan, MemberVisitor, ScanBudget, Structured, Value};
-use crate::position::digit;
 use crate::wire::Encoder;
 use crate::{FullMembers, GcCycle};
 use either::Either::{Left, Right};
 use headcount_base::{Name, Replica};
 use smallvec::SmallVec;
 use std::borrow::Cow;
-
-/// The lowest cursor within the members of a sequence. Lower ones are positions in the scan order.
-const SEQUENCE_CURSOR_MIN: u64 = 1 << u32::BITS;
 
 impl<V: Value> Collection<V> {
     /// Takes the delta for the batch log of `me`: the reset vector, and the members that this node
@@ -66,7 +62,7 @@ impl<V: Value> Collection<V> {
         let is_small = self.len() + self.tombstones.len() <= max;
         let unsent = &mut self.tracking.as_mut()?.unsent;
         if let Some(cursor) = unsent.next_cursor().filter(|cursor| cursor.is_some() || !is_small) {
-            let (part, next) = self.part_from(cursor, max);
+            let (part, next) = self.part_from(cursor.as_ref(), max);
             self.tracking.as_mut()?.unsent.continue_from(next);
             return Some(part);
         }
@@ -168,48 +164,29 @@ impl<V: Value> Collection<V> {
     /// collection can be read in steps while it changes. The first part, for the cursor `None`, has
     /// everything except the tombstones and the members of a table or sequence. Each further part
     /// has about `count` of these.
-    pub(crate) fn part_from(&self, cursor: Option<u64>, count: usize) -> (Collection<V>, u64) {
-        let Some(mut cursor) = cursor else {
-            let in_series = self.series.iter().take_while(|_| !V::IS_SEQUENCE);
-            let in_series = in_series.map(|(name, member)| (Right(name), Cow::Owned(member)));
-            return (self.with_context(self.whole_context(), in_series), 0);
-        };
-        let mut part = self.with_context(DeltaTracking::default(), std::iter::empty());
-        if V::IS_SEQUENCE && !(1..SEQUENCE_CURSOR_MIN).contains(&cursor) {
-            match self.read_sequence(cursor, count, &mut part) {
-                Some(next) => return (part, next),
-                None => cursor = 0,
+    pub(crate) fn part_from(
+        &self,
+        cursor: Option<&MemberCursor>,
+        count: usize,
+    ) -> (Collection<V>, MemberCursor) {
+        let mut cursor = match cursor {
+            None => {
+                let in_series = self.series.iter().take_while(|_| !V::IS_SEQUENCE);
+                let in_series = in_series.map(|(name, member)| (Right(name), Cow::Owned(member)));
+                return (self.with_context(self.whole_context(), in_series), MemberCursor::Start);
             }
-        }
-        let mut scan = MemberScan {
-            cursor: &mut MemberCursor::Start,
+            // The entries of a stream are in the first part.
+            Some(MemberCursor::Start | MemberCursor::InSeries(_)) if !V::IS_SEQUENCE => {
+                MemberCursor::InTable(0)
+            }
+            Some(cursor) => cursor.clone(),
+        };
+        let part = self.scan_known(&mut MemberScan {
+            cursor: &mut cursor,
             budget: &mut ScanBudget { members: count.max(1), bytes: usize::MAX },
             visitor: MemberVisitor::Picks(&|_| true),
-        };
-        match u32::try_from(cursor).map(|from| self.scan_table(from, &mut scan, &mut part)) {
-            Ok(MemberCursor::InTable(next)) => (part, next.into()),
-            _ => (part, 0),
-        }
-    }
-
-    /// Copies about `count` members of a sequence into `part`, and returns the next cursor unless
-    /// they were the last. A cursor is the beginning of a name, so members whose names begin alike
-    /// are in the same part.
-    fn read_sequence(&self, cursor: u64, count: usize, part: &mut Collection<V>) -> Option<u64> {
-        let cursor_of = |name: &[u8]| digit(name, 0).max(SEQUENCE_CURSOR_MIN);
-        let from = if cursor > SEQUENCE_CURSOR_MIN { cursor } else { 0 };
-        // A short name sorts before its bytes with zeros after them.
-        let (bytes, zeros) = (from.to_be_bytes(), from.trailing_zeros() as usize / 8);
-        let mut last = cursor;
-        for (name, member) in self.series.iter_from(&bytes[..bytes.len() - zeros]) {
-            let next = cursor_of(&name);
-            if part.len() >= count.max(1) && next > last {
-                return Some(next);
-            }
-            last = next;
-            part.put(&name, member);
-        }
-        None
+        });
+        (part, cursor)
     }
 
     /// The tombstones and the reset vector, without causal context.

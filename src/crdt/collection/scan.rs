@@ -120,7 +120,7 @@ impl<V: Value> Collection<V> {
         MemberCursor::InTable(0)
     }
 
-    pub(super) fn scan_table(
+    fn scan_table(
         &self,
         mut from: u32,
         scan: &mut MemberScan<'_>,

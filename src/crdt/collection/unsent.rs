@@ -1,5 +1,6 @@
 //! The members of a collection that the next delta has to include.
 
+use super::MemberCursor;
 use super::encoded_members::LONG_DELTA;
 use headcount_base::Name;
 
@@ -10,9 +11,10 @@ pub(super) enum UnsentMembers {
     Names(Vec<Name>),
     /// There were as many changes as members, so the next delta is the whole collection.
     All,
-    /// The whole collection is being sent in parts. The members of the table from this cursor on
-    /// are still unsent, and so are the named ones, which have changed meanwhile.
-    From(u64, Vec<Name>),
+    /// The whole collection is being sent in parts. The members from this cursor on are still
+    /// unsent, and so are the named ones, which have changed meanwhile. The cursor is boxed because
+    /// every tracked collection has room for this variant.
+    From(Box<MemberCursor>, Vec<Name>),
 }
 
 impl Default for UnsentMembers {
@@ -96,21 +98,23 @@ impl UnsentMembers {
 
     /// If the whole collection is unsent, returns the cursor of its next part for
     /// [`Collection::part_from`](super::Collection::part_from).
-    pub(crate) fn next_cursor(&self) -> Option<Option<u64>> {
+    pub(crate) fn next_cursor(&self) -> Option<Option<MemberCursor>> {
         match self {
             UnsentMembers::Names(_) => None,
             UnsentMembers::All => Some(None),
-            UnsentMembers::From(cursor, _) => Some(Some(*cursor)),
+            UnsentMembers::From(cursor, _) => Some(Some((**cursor).clone())),
         }
     }
 
     /// Records that the part at [`UnsentMembers::next_cursor`] was sent. `next` is the cursor of
     /// the part after it.
-    pub(crate) fn continue_from(&mut self, next: u64) {
+    pub(crate) fn continue_from(&mut self, next: MemberCursor) {
         *self = match std::mem::take(self) {
-            UnsentMembers::From(_, names) if next == 0 => UnsentMembers::Names(names),
-            UnsentMembers::From(_, names) => UnsentMembers::From(next, names),
-            _ => UnsentMembers::From(next, Vec::new()),
+            UnsentMembers::From(_, names) if next == MemberCursor::End => {
+                UnsentMembers::Names(names)
+            }
+            UnsentMembers::From(_, names) => UnsentMembers::From(next.into(), names),
+            _ => UnsentMembers::From(next.into(), Vec::new()),
         };
     }
 }

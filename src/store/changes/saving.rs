@@ -3,7 +3,7 @@
 use crate::key::KeyRef;
 use crate::table::{Keyspace, lock_number, shard_count};
 use headcount_base::{Name, Tag};
-use headcount_crdt::{Delta, Key};
+use headcount_crdt::{Delta, Key, MemberCursor};
 
 /// Number of keys that are read under one lock.
 const AT_ONCE: usize = 64;
@@ -74,7 +74,7 @@ impl Saver<'_> {
     fn save_members<E>(
         self,
         key: KeyRef<'_>,
-        mut cursor: u64,
+        mut cursor: MemberCursor,
         sink: &mut dyn FnMut(&Key) -> Result<(), E>,
     ) -> Result<(), E> {
         loop {
@@ -82,11 +82,11 @@ impl Saver<'_> {
                 let shard = self.keyspace.shard(self.keyspace.lock_of(key)).read();
                 let Some(entry) = shard.find(key.hash, key.name) else { return Ok(()) };
                 entry
-                    .part_from(Some(cursor), MEMBERS_AT_ONCE, self.keyspace.me())
-                    .unwrap_or_else(|| (entry.to_full_key(self.keyspace.me()), 0))
+                    .part_from(Some(&cursor), MEMBERS_AT_ONCE, self.keyspace.me())
+                    .unwrap_or_else(|| (entry.to_full_key(self.keyspace.me()), MemberCursor::End))
             };
             sink(&state)?;
-            if next == 0 {
+            if next == MemberCursor::End {
                 return Ok(());
             }
             cursor = next;

@@ -6,7 +6,7 @@ use crate::key::KeyRef;
 use crate::scope::Keys;
 use crate::table::{Keyspace, Shard, db_of};
 use headcount_base::{Name, Replica};
-use headcount_crdt::Key;
+use headcount_crdt::{Key, MemberCursor};
 
 /// Number of members of a large collection that are read under one lock.
 const MEMBERS_AT_ONCE: usize = 4096;
@@ -32,13 +32,13 @@ impl States<'_> {
     pub fn read(self, db: u16, name: &[u8], mut sink: impl FnMut(&Key)) {
         let key = KeyRef::new(db, name);
         // The cursor of the next members; `None` once only the causal context is left.
-        let mut cursor = Some(0);
+        let mut cursor = Some(MemberCursor::Start);
         loop {
             let (state, next) = {
                 let shard = self.keyspace.shard(self.keyspace.lock_of(key)).read();
                 let Some(entry) = shard.find(key.hash, name) else { return };
                 let (state, next) =
-                    match entry.part_from(cursor, MEMBERS_AT_ONCE, self.keyspace.me()) {
+                    match entry.part_from(cursor.as_ref(), MEMBERS_AT_ONCE, self.keyspace.me()) {
                         Some((members, next)) => (members, cursor.map(|_| next)),
                         None => (entry.to_full_key(self.keyspace.me()), None),
                     };
@@ -46,7 +46,7 @@ impl States<'_> {
             };
             state.iter().for_each(&mut sink);
             let Some(next) = next else { return };
-            cursor = Some(next).filter(|next| *next > 0);
+            cursor = Some(next).filter(|next| *next != MemberCursor::End);
         }
     }
 

@@ -10,8 +10,8 @@ use super::state::{State, with_form};
 use super::whole::Whole;
 use headcount_base::{Name, Replica, Stamp, Tag};
 use headcount_crdt::{
-    Collections, Count, Counter, DeadlineRegister, Key, LocalContribution, Members, Plain,
-    Tombstones, Write,
+    Collections, Count, Counter, DeadlineRegister, Key, LocalContribution, MemberCursor, Members,
+    Plain, Tombstones, Write,
 };
 
 impl State {
@@ -158,10 +158,10 @@ impl Entry {
     /// ([`Members::part_from`]).
     pub(crate) fn part_from(
         &self,
-        cursor: Option<u64>,
+        cursor: Option<&MemberCursor>,
         count: usize,
         me: Replica,
-    ) -> Option<(Key, u64)> {
+    ) -> Option<(Key, MemberCursor)> {
         let members = self.state.members().filter(|members| members.known_len() > count)?;
         let (part, next) = members.part_from(cursor, count)?;
         let part = self.key_of(me, part);
