@@ -1,8 +1,8 @@
 //! Runs commands for monitoring without a connection to the server, so that they also run while
 //! `maxclients` is reached.
 //!
-//! Commands may have to wait for a script, and health checks must not. So all but the login run
-//! on a thread of their own, one request at a time.
+//! Commands may have to wait for a script, and health checks must not. So all of them, AUTH
+//! included, run on a thread of their own, one request at a time.
 
 use super::access::Credentials;
 use super::error::Failure;
@@ -11,6 +11,7 @@ use headcount_command::LocalClient;
 use headcount_node::{Access, Node};
 use std::sync::Arc;
 use tokio::sync::{Mutex, OwnedMutexGuard};
+use tokio::task::spawn_blocking;
 
 /// The client that runs the commands of all monitoring requests.
 #[derive(Clone)]
@@ -36,10 +37,9 @@ impl Monitoring {
         } else {
             client.start_monitoring_session(addr, &node.access);
         }
-        if let Some((user, password)) = credentials {
-            call(&mut client, &[b"AUTH", user, password])?;
-        }
-        Ok(client)
+        let Some((user, password)) = credentials.clone() else { return Ok(client) };
+        spawn_blocking(move || call(&mut client, &[b"AUTH", &user, &password]).map(|_| client))
+            .await?
     }
 }
 
