@@ -159,7 +159,7 @@ async fn ask(
         Some(connection) => Ok(connection),
         None => {
             let CountsQuery { app, addr, credentials, .. } = &*query;
-            InternalConnection::open(&app.node, addr.clone(), credentials, false).await
+            InternalConnection::open(app, addr.clone(), credentials, false).await
         }
     };
     let mut counts = Vec::with_capacity(positions.len());

@@ -1,19 +1,21 @@
 //! The connection through which an HTTP request runs its commands with its user's permissions.
 //!
 //! Each request opens one and logs in, so no request inherits a user or a session. That is cheap,
-//! because the connection is a buffer in memory whose other end this thread serves too.
+//! because the connection is a buffer in memory whose other end the commands' thread serves, and
+//! most requests run on that thread too.
 
 use super::access::Credentials;
 use super::error::Failure;
+use super::routes::App;
 use axum::http::StatusCode;
 use headcount_client::{Reply, read_reply};
 use headcount_command::shared_users;
 use headcount_node::{Account, Node};
 use headcount_resp::{Protocol, ReplyScanner, ReplyWriter};
-use std::cell::RefCell;
 use std::io;
 use std::sync::Arc;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
+use tokio::sync::{mpsc, oneshot};
 
 /// A size that most requests and replies do not exceed.
 const USUAL_BYTES: usize = 256;
@@ -33,9 +35,32 @@ pub struct RequestClient {
 /// Opens a connection that speaks RESP3; returns `None` if `maxclients` is reached.
 pub type Connect = Box<dyn Fn(RequestClient) -> Option<DuplexStream>>;
 
-thread_local! {
-    /// The server, on the HTTP thread. Routes cannot own it, because their state has to be `Send`.
-    pub(crate) static CONNECT: RefCell<Option<Connect>> = const { RefCell::new(None) };
+/// A request for a connection. See [`RequestClient`] for its fields.
+pub(crate) struct Opening {
+    addr: String,
+    credentials: Credentials,
+    is_monitoring: bool,
+    /// The sender is dropped without a message if the server refuses the connection.
+    reply: oneshot::Sender<Opened>,
+}
+
+struct Opened {
+    stream: DuplexStream,
+    /// Whether there are credentials, and they are right.
+    is_admitted: bool,
+}
+
+/// Opens the connections that requests ask for. It runs on the commands' thread.
+pub(crate) async fn accept(node: Arc<Node>, mut inbox: mpsc::Receiver<Opening>, connect: Connect) {
+    while let Some(Opening { addr, credentials, is_monitoring, reply }) = inbox.recv().await {
+        shared_users::follow(&node);
+        let account = credentials.and_then(|(user, password)| node.access.admit(&user, &password));
+        let is_admitted = account.is_some();
+        if let Some(stream) = connect(RequestClient { addr, account, is_monitoring }) {
+            // Sending fails if the request has ended, which closes the connection.
+            let _ = reply.send(Opened { stream, is_admitted });
+        }
+    }
 }
 
 /// A connection that has logged in.
@@ -52,18 +77,17 @@ impl InternalConnection {
     /// Connects and logs in. Without credentials, the commands run as the default user. See
     /// [`RequestClient`] for the other parameters.
     pub(crate) async fn open(
-        node: &Node,
+        app: &App,
         addr: String,
         credentials: &Credentials,
         is_monitoring: bool,
     ) -> Result<InternalConnection, Failure> {
-        shared_users::follow(node);
-        let admit = |(user, password): &(Vec<u8>, Vec<u8>)| node.access.admit(user, password);
-        let account = credentials.as_ref().and_then(admit);
-        let is_admitted = account.is_some();
-        let client = RequestClient { addr, account, is_monitoring };
-        let stream = CONNECT.with_borrow(|connect| connect.as_ref()?(client));
-        let stream = stream.ok_or_else(|| io::Error::from(io::ErrorKind::ConnectionRefused))?;
+        let (reply, opened) = oneshot::channel();
+        let opening = Opening { addr, credentials: credentials.clone(), is_monitoring, reply };
+        // A failure to send drops `reply`, and so counts as a refusal.
+        let _ = app.opener.send(opening).await;
+        let refused = |_| io::Error::from(io::ErrorKind::ConnectionRefused);
+        let Opened { stream, is_admitted } = opened.await.map_err(refused)?;
         let mut connection =
             InternalConnection { stream, input: Vec::new(), is_broken: false, synced_ms: None };
         match credentials {
@@ -71,7 +95,7 @@ impl InternalConnection {
             Some((user, password)) if !is_admitted => {
                 connection.call(&[b"HELLO", b"3", b"AUTH", user, password]).await?;
             }
-            None if !node.access.is_open() => {
+            None if !app.node.access.is_open() => {
                 return Err(Failure::of_reply(b"NOAUTH Authentication required."));
             }
             _ => {}

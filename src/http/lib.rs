@@ -1,8 +1,8 @@
 //! The HTTP server: counters and online users as JSON, health checks, metrics and the dashboard.
 //!
-//! It runs on a thread of its own, which also executes the commands of its requests. Each request
-//! is a client of this server. `internal_connection` is its connection, `access` checks each
-//! request, and `routes` lists the paths.
+//! It runs on two threads of its own, which `thread` explains. Each request is a client of this
+//! server. `internal_connection` is its connection, `access` checks each request, and `routes`
+//! lists the paths.
 #![warn(unreachable_pub)]
 
 mod accepted;
@@ -12,6 +12,7 @@ mod counters;
 mod counts;
 mod error;
 mod events;
+mod hand_over;
 mod health;
 mod history;
 mod hot_keys;

@@ -1,14 +1,18 @@
 //! Accepts HTTP connections and serves their requests.
 
+use super::hand_over::{self, CommandsThread};
 use super::permits::OpenConnections;
 use super::routes::{App, HttpClient, respond};
 use super::thread::HttpListeners;
 use axum::Router;
 use axum::body::Body;
+use axum::response::Response;
 use headcount_net::{HTTP2, Stream};
+use hyper::Request;
+use hyper::body::Incoming;
 use hyper::rt::Executor;
 use hyper::server::conn::{http1, http2};
-use hyper::service::service_fn;
+use hyper::service::{Service, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use std::cell::RefCell;
 use std::convert::Infallible;
@@ -18,12 +22,13 @@ use std::rc::{Rc, Weak};
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::sync::Notify;
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::{sleep, timeout};
 
-/// Time that a client has for its TLS handshake, and for the header of a request.
+/// Time that a client has for its TLS handshake or its first byte, and for the header of a request.
 const PATIENCE: Duration = Duration::from_secs(10);
 /// Time after which a connection is closed whose client does not take what was sent. Otherwise
 /// viewers that are gone or stuck would keep their permits.
@@ -34,7 +39,12 @@ const STREAMS_MAX: u32 = 100;
 const EXHAUSTED_PAUSE: Duration = Duration::from_millis(200);
 
 /// Serves all connections until `stop` is notified.
-pub(crate) async fn run(app: Arc<App>, listeners: HttpListeners, stop: &Notify) {
+pub(crate) async fn run(
+    app: Arc<App>,
+    listeners: HttpListeners,
+    commands: CommandsThread,
+    stop: Arc<Notify>,
+) {
     let router = super::routes::router(app.clone());
     let (mut tasks, mut connections) = (JoinSet::new(), OpenConnections::default());
     tasks.spawn_local(super::history::record(app.clone()));
@@ -44,7 +54,7 @@ pub(crate) async fn run(app: Arc<App>, listeners: HttpListeners, stop: &Notify) 
             accepted = poll_fn(|context| poll_accept(&listeners, context)) => match accepted {
                 Ok((stream, peer)) if connections.make_room() => {
                     let activity = peer.activity.clone();
-                    let work = serve(app.clone(), router.clone(), stream, peer);
+                    let work = serve(app.clone(), router.clone(), commands.clone(), stream, peer);
                     connections.add(activity, tasks.spawn_local(work));
                 }
                 Ok(_) => {}
@@ -84,34 +94,73 @@ fn poll_accept(
     Poll::Pending
 }
 
-/// Serves the requests of one connection.
-async fn serve(app: Arc<App>, router: Router, stream: TcpStream, peer: Arc<HttpClient>) {
+/// Serves the requests of one connection, here or on the commands' thread.
+async fn serve(
+    app: Arc<App>,
+    router: Router,
+    commands: CommandsThread,
+    stream: TcpStream,
+    peer: Arc<HttpClient>,
+) {
     let address = peer.address;
-    let stream = match secure(&app, stream, &peer).await {
-        Ok(stream) => stream,
-        Err(error) => return tracing::debug!("No HTTP connection with {address}: {error}"),
+    headcount_net::tcp::set_options(&stream, None, Some(UNREAD_MAX));
+    let served = async {
+        if !peer.uses_tls && timeout(PATIENCE, hand_over::is_ordinary(&stream)).await?? {
+            return commands.serve(stream, peer).await;
+        }
+        let stream = secure(&app, stream, &peer).await?;
+        if stream.has_agreed_on(HTTP2) {
+            serve_http2(app, router, stream, peer).await;
+        } else {
+            serve_http1(app, router, stream, peer).await;
+        }
+        Ok(())
     };
-    let service = service_fn(move |request: hyper::Request<hyper::body::Incoming>| {
+    if let Err(error) = served.await {
+        tracing::debug!("No HTTP connection with {address}: {error}");
+    }
+}
+
+pub(crate) async fn serve_http1(
+    app: Arc<App>,
+    router: Router,
+    stream: impl AsyncRead + AsyncWrite + Unpin,
+    peer: Arc<HttpClient>,
+) {
+    let mut server = http1::Builder::new();
+    // Responses are short, so one copy and a plain write cost less than a vectored write.
+    server.timer(TokioTimer::new()).header_read_timeout(PATIENCE).writev(false);
+    let service = service(app, router, peer.clone());
+    log_end(&peer, server.serve_connection(TokioIo::new(stream), service).await);
+}
+
+async fn serve_http2(app: Arc<App>, router: Router, stream: Stream, peer: Arc<HttpClient>) {
+    let requests = Rc::default();
+    let mut server = http2::Builder::new(Streams(Rc::downgrade(&requests)));
+    server
+        .timer(TokioTimer::new())
+        .max_concurrent_streams(STREAMS_MAX)
+        .keep_alive_interval(PATIENCE)
+        .keep_alive_timeout(PATIENCE);
+    let service = service(app, router, peer.clone());
+    log_end(&peer, server.serve_connection(TokioIo::new(stream), service).await);
+}
+
+/// Returns the service that answers the requests of one client.
+fn service(
+    app: Arc<App>,
+    router: Router,
+    peer: Arc<HttpClient>,
+) -> impl Service<Request<Incoming>, Response = Response, Error = Infallible, Future: 'static> {
+    service_fn(move |request: Request<Incoming>| {
         let (app, router, peer) = (app.clone(), router.clone(), peer.clone());
-        async move { Ok::<_, Infallible>(respond(&app, router, peer, request.map(Body::new)).await) }
-    });
-    let ended = if stream.has_agreed_on(HTTP2) {
-        let requests = Rc::default();
-        let mut server = http2::Builder::new(Streams(Rc::downgrade(&requests)));
-        server
-            .timer(TokioTimer::new())
-            .max_concurrent_streams(STREAMS_MAX)
-            .keep_alive_interval(PATIENCE)
-            .keep_alive_timeout(PATIENCE);
-        server.serve_connection(TokioIo::new(stream), service).await
-    } else {
-        let mut server = http1::Builder::new();
-        // Responses are short, so one copy and a plain write cost less than a vectored write.
-        server.timer(TokioTimer::new()).header_read_timeout(PATIENCE).writev(false);
-        server.serve_connection(TokioIo::new(stream), service).await
-    };
+        async move { Ok(respond(&app, router, peer, request.map(Body::new)).await) }
+    })
+}
+
+fn log_end(peer: &HttpClient, ended: hyper::Result<()>) {
     if let Err(error) = ended {
-        tracing::debug!("The HTTP connection with {address} ended: {error}");
+        tracing::debug!("The HTTP connection with {} ended: {error}", peer.address);
     }
 }
 
@@ -130,7 +179,7 @@ impl<F: Future<Output = ()> + 'static> Executor<F> for Streams {
     }
 }
 
-fn log_panic<T>(ended: Result<T, JoinError>) {
+pub(crate) fn log_panic<T>(ended: Result<T, JoinError>) {
     if let Err(error) = ended
         && error.is_panic()
     {
@@ -139,7 +188,6 @@ fn log_panic<T>(ended: Result<T, JoinError>) {
 }
 
 async fn secure(app: &App, stream: TcpStream, peer: &HttpClient) -> io::Result<Stream> {
-    headcount_net::tcp::set_options(&stream, None, Some(UNREAD_MAX));
     let stream = Stream::Tcp(stream);
     match app.node.tls.contexts().filter(|_| peer.uses_tls) {
         Some(contexts) => timeout(PATIENCE, stream.accept_tls(contexts.http.clone())).await?,

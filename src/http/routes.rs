@@ -5,7 +5,7 @@ use super::access::{Credentials, Login};
 use super::error::Failure;
 use super::events::Watches;
 use super::history::LoadHistory;
-use super::internal_connection::InternalConnection;
+use super::internal_connection::{InternalConnection, Opening};
 use super::members::MemberLists;
 use super::metrics::LastScrape;
 use super::monitor::Monitoring;
@@ -26,15 +26,20 @@ use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::mpsc;
 use tokio::time::timeout;
 use tower_service::Service;
 
 /// Time in which a request has to arrive and be answered. Meanwhile it holds one of `maxclients`.
 const TIME_MAX: Duration = Duration::from_secs(30);
 
+pub(crate) const HEALTH_CHECKS: [&str; 2] = ["/health", "/ready"];
+
 /// The state that all HTTP requests share.
 pub(crate) struct App {
     pub(crate) node: Arc<Node>,
+    /// Asks the commands' thread for internal connections.
+    pub(crate) opener: mpsc::Sender<Opening>,
     pub(crate) watches: Watches,
     pub(crate) member_lists: MemberLists,
     pub(crate) history: LoadHistory,
@@ -44,11 +49,12 @@ pub(crate) struct App {
 }
 
 impl App {
-    pub(crate) fn new(node: Arc<Node>) -> App {
+    pub(crate) fn new(node: Arc<Node>, opener: mpsc::Sender<Opening>) -> App {
         App {
             monitoring: Monitoring::new(node.clone()),
             permits: Permits::default(),
             node,
+            opener,
             watches: Watches::default(),
             member_lists: MemberLists::default(),
             history: LoadHistory::default(),
@@ -99,7 +105,7 @@ impl FromRequestParts<Arc<App>> for Commands {
             app.permits.take(client.map(|it| it.activity.clone()).unwrap_or_default()).await;
         let (addr, is_monitoring) = (client_address(parts), pages::is_polling(parts));
         let mut connection =
-            InternalConnection::open(&app.node, addr, &credentials, is_monitoring).await?;
+            InternalConnection::open(app, addr, &credentials, is_monitoring).await?;
         connection.synced_ms = parts.extensions.get().map(|SyncedMs(ms)| ms.to_string());
         Ok(Commands { connection, credentials, permit })
     }
@@ -123,7 +129,7 @@ pub(crate) async fn respond(
     client.activity.note();
     let is_dashboard = request.headers().contains_key(&pages::REQUESTED_WITH);
     let mut origin = None;
-    if !matches!(request.uri().path(), "/health" | "/ready") {
+    if !HEALTH_CHECKS.contains(&request.uri().path()) {
         match access::check(app, &client, &request) {
             Ok(allowed) => origin = allowed,
             Err(failure) => return failure.into_response(),

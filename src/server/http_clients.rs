@@ -1,8 +1,8 @@
 //! Serves the connections through which HTTP requests run their commands.
 //!
-//! The HTTP thread has the state of a serving thread, and both ends of such a connection are its
-//! tasks. So a request is forwarded and waits like that of any client, but needs no socket and
-//! wakes no other thread.
+//! The HTTP server's thread for commands has the state of a serving thread, and usually both ends
+//! of such a connection are its tasks. So a request is forwarded and waits like that of any client,
+//! but needs no socket and wakes no other thread.
 
 use super::scripts::ScriptRunner;
 use super::transport::Transport;
@@ -21,9 +21,9 @@ use tokio::task::spawn_local;
 /// Capacity of a connection, in each direction.
 const DUPLEX_BYTES: usize = 64 << 10;
 
-/// Returns the function that opens connections. It has to be called in the HTTP thread's runtime.
+/// Returns the function that opens connections. It has to be called in that thread's runtime.
 pub(crate) fn connector(node: Arc<Node>, scripts: ScriptRunner) -> Connect {
-    // A thread that only answers health checks and scrapes needs no buffers and no timer.
+    // A server that only answers health checks and scrapes needs no buffers and no timer.
     let shared = LazyCell::new(move || {
         let returning = node.clone();
         spawn_local(async move { unused_memory::keep_returning(&returning.keyspace).await });

@@ -14,8 +14,8 @@ const RESERVED_PER_THREAD: u64 = 4;
 /// Descriptors for connections to peers, those in their handshake included.
 const RESERVED_FOR_PEERS: u64 = 192;
 
-/// Descriptors for HTTP connections, and for the runtime of their thread.
-const RESERVED_FOR_HTTP: u64 = CONNECTIONS_MAX as u64 + RESERVED_PER_THREAD;
+/// Descriptors for HTTP connections, and for the runtimes of their two threads.
+const RESERVED_FOR_HTTP: u64 = CONNECTIONS_MAX as u64 + 2 * RESERVED_PER_THREAD;
 
 /// The limit of open files leaves no room for a single client.
 #[derive(Debug, thiserror::Error)]

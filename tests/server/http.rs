@@ -11,6 +11,7 @@ mod members;
 mod metrics;
 mod names;
 mod readiness;
+mod stalls;
 
 use crate::support::certificates::Authority;
 use crate::support::{Server, eventually, free_port, patience, program, show};
