@@ -116,7 +116,8 @@ impl DirtyShards {
         }
     }
 
-    /// Clears the bit of a shard. The caller holds the shard exclusively, and drains it.
+    /// Clears the bit of a shard. The caller's lock on the shard keeps out whatever raises the bit:
+    /// an exclusive lock for a drain, and at least a shared one for a report of key counts.
     pub(crate) fn lower(&self, shard: usize) {
         self.0[shard / 64].fetch_and(!(1 << (shard % 64)), Ordering::SeqCst);
     }

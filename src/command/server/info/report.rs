@@ -10,7 +10,8 @@ const USUAL_LINE_BYTES: usize = 40;
 /// Number of lines for which a section makes room when it begins.
 const USUAL_SECTION_LINES: usize = 64;
 
-/// The fields of INFO by section. [`Display`] gives the reply: sections of `name:value` lines.
+/// The fields of INFO by section. The method `text` gives the reply: sections of `name:value`
+/// lines.
 #[derive(Default)]
 pub struct InfoReport {
     lines: Vec<Line>,
