@@ -12,6 +12,9 @@
 //! for _, key in ipairs(KEYS) do end
 //! ```
 //!
+//! A loop multiplies the time of slow commands, between which a script could be killed. So code
+//! with a loop has to name each of its commands by a literal, and all of them have to be fast.
+//!
 //! The rules catch mistakes. They do not stop a user who sets out to stall a thread.
 
 use super::bytecode::{Bytecode, Constant, Instruction, op};
@@ -42,6 +45,9 @@ const SLOW_NAMES: &[&str] = &[
     "setmetatable",
 ];
 
+/// Tells whether a name is that of a command with the flag FAST.
+pub(crate) type IsFast = fn(&[u8]) -> bool;
+
 /// For which requests a script or function is brief. The default is for none.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Brevity {
@@ -50,9 +56,9 @@ pub struct Brevity {
 }
 
 impl Brevity {
-    pub(crate) fn of(function: &Function) -> Brevity {
+    pub(crate) fn of(function: &Function, is_fast: IsFast) -> Brevity {
         let dump = function.dump(true);
-        let turns = Bytecode::read(&dump).and_then(|function| function.turns());
+        let turns = Bytecode::read(&dump).and_then(|function| function.turns(is_fast));
         let words_end = turns.and_then(|Turns { fixed, per_word }| {
             let spare = TURNS_MAX.checked_sub(fixed)?;
             Some(spare.checked_div(per_word).map_or(usize::MAX, |words| words + 1))
@@ -83,7 +89,7 @@ enum List<'d> {
 
 impl<'d> Bytecode<'d> {
     /// Returns `None` if the function breaks a rule, or has a loop without a known bound.
-    fn turns(&self) -> Option<Turns> {
+    fn turns(&self, is_fast: IsFast) -> Option<Turns> {
         let count = |code: &[Instruction], op| code.iter().filter(|it| it.op == op).count();
         let is_slow = |constant: &Constant<'_>| {
             matches!(constant, Constant::String(name)
@@ -116,7 +122,37 @@ impl<'d> Bytecode<'d> {
             }
             last_end = end;
         }
-        Some(turns)
+        let has_loop = last_end > 0;
+        (!has_loop || self.calls_only(is_fast)).then_some(turns)
+    }
+
+    /// Whether the code names each command that it calls by a literal, and all of these are fast.
+    fn calls_only(&self, is_fast: IsFast) -> bool {
+        self.code.iter().enumerate().all(|(at, load)| {
+            if !matches!(self.global(*load), Some(b"redis" | b"server")) {
+                return true;
+            }
+            let [index, rest @ ..] = &self.code[at + 1..] else { return false };
+            match self.field(*index).filter(|_| (index.a, index.b) == (load.a, load.a)) {
+                Some(b"call" | b"pcall") => self.first_argument(index.a, rest).is_some_and(is_fast),
+                field => field.is_some(),
+            }
+        })
+    }
+
+    /// The first argument with which `code` calls the register `function`, if it is a literal.
+    fn first_argument(&self, function: u32, code: &[Instruction]) -> Option<&'d [u8]> {
+        let (load, code) = code.split_first()?;
+        let Constant::String(literal) = self.constant(*load)? else { return None };
+        // In `'get' .. name`, a later instruction replaces the literal.
+        let call = code.iter().find(|it| {
+            (it.a == function || it.a == load.a)
+                && !matches!(it.op, op::JUMP | op::EQUAL | op::LESS | op::LESS_OR_EQUAL)
+        })?;
+        let is_passed = (load.op, load.a) == (op::LOAD_CONSTANT, function + 1)
+            && matches!(call.op, op::CALL | op::TAIL_CALL)
+            && call.a == function;
+        is_passed.then_some(literal)
     }
 
     /// The position and the target of each jump.
@@ -227,12 +263,17 @@ mod tests {
     use super::*;
     use mlua::Lua;
 
+    fn is_fast(name: &[u8]) -> bool {
+        matches!(name, b"get" | b"hincrby")
+    }
+
     /// Whether the code is brief with so many words, as a script and as the body of a function.
     fn is_brief(code: &str, words: usize) -> [bool; 2] {
         let lua = Lua::new();
         let script = lua.load(code).into_function().expect("a script");
         let function = lua.load(format!("return function(KEYS, ARGV) {code} end"));
-        [script, function.eval().expect("a function")].map(|it| Brevity::of(&it).holds_for(words))
+        [script, function.eval().expect("a function")]
+            .map(|it| Brevity::of(&it, is_fast).holds_for(words))
     }
 
     #[test]
@@ -242,7 +283,9 @@ mod tests {
              if n == 1 then redis.call('EXPIRE', KEYS[1], ARGV[1]) end return n",
             "-- for a while, find the function\nreturn {1, {2}, redis.pcall('ping') == true}",
             "for i = 1, 10 do if i > 3 then break end end for i = 5, -5, -2 do end",
-            "for i = 1, #ARGV, 2 do redis.call('set', ARGV[i], ARGV[i + 1]) end",
+            "for i = 1, #ARGV, 2 do redis.call('hincrby', ARGV[i], ARGV[i + 1], 1) end",
+            "for i = 1, 10 do redis.call('hincrby', KEYS[1], i, redis.pcall('get', 'k')) end",
+            "for i = 1, 2 do redis.log(1, 'x') end return server.call('get', ARGV[1] or 'k')",
             "if ARGV[1] then for i = #KEYS, 1, -1 do end end",
             "local all = {} for i, key in ipairs(KEYS) do all[i] = key .. KEYS[1] .. #KEYS end",
             "for _, word in pairs(ARGV) do if word == 'x' then return word end end",
@@ -289,6 +332,27 @@ mod tests {
     }
 
     #[test]
+    fn a_loop_is_not_brief_with_commands_that_may_be_slow() {
+        for call in [
+            "redis.call('smembers', key)",
+            "server.pcall('smembers', key)",
+            "redis.call('get', redis.call('smembers', key)[1])",
+            "redis.call(ARGV[1], key)",
+            "redis.call(ARGV[1] or 'get', key)",
+            "redis.call('get' .. ARGV[1], key)",
+            "redis.call(unpack(ARGV))",
+            "redis[ARGV[1]]('get', key)",
+            "pcall(redis.call, 'smembers', key)",
+            "local call, name = redis.call, 'get' call('smembers', key)",
+            "local api = redis api.call('get', key) api.call('smembers', key)",
+        ] {
+            assert_eq!(is_brief(&format!("local key = KEYS[1] {call}"), 1), [true; 2], "{call}");
+            let code = format!("for _, key in ipairs(KEYS) do {call} end");
+            assert_eq!(is_brief(&code, 1), [false; 2], "{call}");
+        }
+    }
+
+    #[test]
     fn only_a_loop_depends_on_the_number_of_words() {
         assert_eq!(is_brief("return unpack(ARGV)", 100_000), [true; 2]);
         assert_eq!(is_brief("for _ in ipairs(ARGV) do end", TURNS_MAX), [true; 2]);
@@ -305,7 +369,7 @@ mod tests {
             "return print",
         ] {
             let function = lua.load(code).eval().expect("a function");
-            assert!(!Brevity::of(&function).holds_for(0), "{code}");
+            assert!(!Brevity::of(&function, is_fast).holds_for(0), "{code}");
         }
     }
 }

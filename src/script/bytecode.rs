@@ -6,6 +6,8 @@ const HEADER_BYTES: usize = 12;
 const LINES_BYTES: usize = 8;
 /// What is added to the distance of a jump, so that it has no sign.
 const JUMP_BIAS: usize = (1 << 17) - 1;
+/// An operand below this number is a register. From here on, it is a constant.
+const FIRST_CONSTANT: usize = 256;
 
 /// The operations of Lua's virtual machine that matter here, with their numbers.
 pub(crate) mod op {
@@ -23,6 +25,7 @@ pub(crate) mod op {
     pub(crate) const TEST: u32 = 26;
     pub(crate) const TEST_SET: u32 = 27;
     pub(crate) const CALL: u32 = 28;
+    pub(crate) const TAIL_CALL: u32 = 29;
     pub(crate) const RETURN: u32 = 30;
     pub(crate) const FOR_LOOP: u32 = 31;
     pub(crate) const ITERATOR_LOOP: u32 = 33;
@@ -87,6 +90,14 @@ impl<'d> Bytecode<'d> {
     /// The constant that an instruction loads, or whose name it looks up among the globals.
     pub(crate) fn constant(&self, instruction: Instruction) -> Option<Constant<'d>> {
         self.constants.get(instruction.wide()).copied()
+    }
+
+    /// The literal name that an instruction looks up in a table, if it does.
+    pub(crate) fn field(&self, instruction: Instruction) -> Option<&'d [u8]> {
+        match *self.constants.get((instruction.c as usize).checked_sub(FIRST_CONSTANT)?)? {
+            Constant::String(name) if instruction.op == op::GET_TABLE => Some(name),
+            _ => None,
+        }
     }
 }
 

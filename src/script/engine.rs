@@ -1,5 +1,6 @@
 //! A Lua state that runs scripts and functions, one at a time.
 
+use super::brevity::IsFast;
 use super::host_calls::HostCalls;
 use super::interrupt::{Interrupt, KILLED};
 use super::json::{self, JsonSettings};
@@ -59,6 +60,8 @@ pub struct Settings {
     pub memory_max_bytes: usize,
     /// Called repeatedly while a script runs. Returns whether the script must end.
     pub must_end: Arc<dyn Fn() -> bool + Send + Sync>,
+    /// Tells whether a command has the flag FAST, on which the [`Brevity`] of loops depends.
+    pub is_fast: IsFast,
 }
 
 /// A Lua state. Compiled functions belong to one state, so each thread that runs scripts has its
@@ -76,6 +79,7 @@ pub struct Engine {
     json: Rc<JsonSettings>,
     interrupt: Interrupt,
     memory_max_bytes: usize,
+    pub(super) is_fast: IsFast,
 }
 
 impl Engine {
@@ -119,6 +123,7 @@ impl Engine {
             json,
             interrupt,
             memory_max_bytes,
+            is_fast: settings.is_fast,
         };
         engine.install_hook()?;
         Ok(engine)
@@ -137,7 +142,7 @@ impl Engine {
     /// Compiles a script and finds out whether it is brief. An invalid one is not.
     pub fn brevity(&mut self, script: &Script) -> Brevity {
         let Ok(function) = self.function(script) else { return Brevity::default() };
-        *script.brevity.get_or_init(|| Brevity::of(&function))
+        *script.brevity.get_or_init(|| Brevity::of(&function, self.is_fast))
     }
 
     fn function(&mut self, script: &Script) -> std::result::Result<Function, Failure> {

@@ -1,5 +1,6 @@
 //! Loads libraries: runs their code once, which registers the functions.
 
+use super::brevity::IsFast;
 use super::library::{FunctionFlags, Registered, read_name};
 use super::{Brevity, Digest, Engine, Failure, Library};
 use crate::engine::plain;
@@ -72,7 +73,8 @@ impl Engine {
         library: &Library,
         functions: &Table,
     ) -> std::result::Result<Vec<Registered>, String> {
-        let read = functions.sequence_values::<Table>().map(|function| read(&function?));
+        let read =
+            functions.sequence_values::<Table>().map(|function| read(&function?, self.is_fast));
         let read = read.collect::<Result<Vec<_>>>().map_err(|error| plain(&error))?;
         if read.is_empty() {
             return Err("No functions registered".to_owned());
@@ -112,7 +114,7 @@ impl Engine {
 }
 
 /// Reads one registered function from the table in which `prelude.lua` has recorded it.
-fn read(function: &Table) -> Result<(Registered, Function)> {
+fn read(function: &Table, is_fast: IsFast) -> Result<(Registered, Function)> {
     let name: mlua::LuaString = function.raw_get("name")?;
     let name = read_name(&name.as_bytes()).map_err(mlua::Error::runtime)?;
     let description: Option<mlua::LuaString> = function.raw_get("description")?;
@@ -122,5 +124,8 @@ fn read(function: &Table) -> Result<(Registered, Function)> {
         flags.add(&flag?.as_bytes());
     }
     let callback = function.raw_get("callback")?;
-    Ok((Registered { name, description, flags, brevity: Brevity::of(&callback) }, callback))
+    Ok((
+        Registered { name, description, flags, brevity: Brevity::of(&callback, is_fast) },
+        callback,
+    ))
 }

@@ -16,10 +16,12 @@ pub(crate) struct Unlimited<'l> {
 
 impl Unlimited<'_> {
     /// Suspends the limit if all values that will be created have at most `bytes` together, and
-    /// this is little.
+    /// this is little. A limit that is reached stays, or a loop of such calls would have none.
     pub(crate) fn new(lua: &Lua, bytes: usize) -> Option<Unlimited<'_>> {
-        let limit = (bytes <= SMALL_BYTES).then(|| lua.set_memory_limit(0).ok()).flatten();
-        limit.map(|limit| Unlimited { lua, limit })
+        let limit = (bytes <= SMALL_BYTES).then(|| lua.set_memory_limit(0).ok()).flatten()?;
+        // Only setting a limit reveals the previous one, which the guard restores if it is dropped.
+        let unlimited = Unlimited { lua, limit };
+        (limit == 0 || lua.used_memory() < limit).then_some(unlimited)
     }
 }
 

@@ -336,12 +336,16 @@ mod tests {
     }
 
     #[test]
-    fn short_lists_are_passed_although_memory_is_full() {
+    fn short_lists_may_exceed_the_limit_until_it_is_reached() {
         let lua = &Lua::new();
         let (caller, function) = (caller(lua), compile(lua, "return KEYS[1]"));
+        let call =
+            |key: &str| caller.call(lua, &function, [&[key.as_bytes()], &[]], Passing::Globals);
+        let [first, second] = ["a", "b"].map(|letter| letter.repeat(4096));
+        lua.set_memory_limit(lua.used_memory() + 1024).expect("a limit");
+        assert_eq!(text(call(&first)), (true, first.as_str().into()));
         lua.set_memory_limit(1).expect("a limit");
-        let outcome = caller.call(lua, &function, [&[b"new"], &[]], Passing::Globals);
-        assert_eq!(text(outcome), (true, "new".into()));
+        assert!(call(&second).is_err());
     }
 
     #[test]

@@ -28,8 +28,13 @@ impl Host for NoServer {
 /// Creates a Lua state. If `is_killed`, a script ends when it is checked for the first time.
 fn engine(is_killed: bool) -> Engine {
     let must_end = Arc::new(move || is_killed);
-    let settings =
-        Settings { version: "7.4.0", seed: 1, memory_max_bytes: MEMORY_MAX_BYTES, must_end };
+    let settings = Settings {
+        version: "7.4.0",
+        seed: 1,
+        memory_max_bytes: MEMORY_MAX_BYTES,
+        must_end,
+        is_fast: |_| false,
+    };
     Engine::new(settings).expect("a Lua state")
 }
 
@@ -106,6 +111,16 @@ fn a_script_that_needs_too_much_memory_is_told_so() {
     let library = Library::new(library.as_bytes()).expect("a library");
     let refused = engine.load(&library, &mut |_, _| {}).expect_err("too large");
     assert!(refused.contains(says), "{refused}");
+}
+
+#[test]
+fn small_decoded_values_count_towards_the_memory_limit() {
+    // Only `decode` allocates. All tables together would take about 64 MB.
+    let chains = "local last for i = 1, 2e5 do \
+        local link = cjson.decode('[0,0,0,0,0,0,0,0,0,0,0,0,0,0,0,0]') \
+        link[1] = last last = link end";
+    let reply = run(chains);
+    assert!(reply.contains("not enough memory"), "{reply}");
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! The Lua state of each thread, and the classification of scripts before they run.
 
-use crate::registry::CommandEntry;
+use crate::registry::{self, CommandEntry};
 use crate::shared::script_lookup::{find_by_body, find_by_digest};
 use crate::table::{Flags, ScriptName};
 use crate::{Args, CommandError};
@@ -81,6 +81,7 @@ fn new_state(node: &Node) -> Result<Box<ThreadState>, Failure> {
         seed: rand::random(),
         memory_max_bytes: MEMORY_MAX_BYTES,
         must_end: Arc::new(move || asked.must_end()),
+        is_fast: |name| registry::find(name).is_some_and(|it| it.command.flags.has(Flags::FAST)),
     })?;
     let config = CachedConfig::default();
     Ok(Box::new(ThreadState { running, engine, config, bytes: 0, libraries_version: None }))

@@ -108,6 +108,8 @@ fn only_brief_scripts_and_functions_stay_on_the_thread_of_their_client() {
         ("return 7", ":7|", ":7|", false),
         ("calls = calls + 1 return calls", ":1|", ":2|", true),
         ("for i = 1, #keys do redis.call('incr', keys[i]) end return 8", ":8|", ":8|", false),
+        ("for i = 1, 10 do redis.call('HINCRBY', 'h', i, 1) end return 6", ":6|", ":6|", false),
+        ("for i = 1, #keys do redis.call('smembers', 's') end return 5", ":5|", ":5|", true),
         ("while true do return 9 end", ":9|", ":9|", true),
     ] {
         load(&mut connected, body);
@@ -118,4 +120,7 @@ fn only_brief_scripts_and_functions_stay_on_the_thread_of_their_client() {
     let script = format!("EVAL {} 0", "for i = 1, #ARGV do end return 1".replace(' ', "\t"));
     assert_eq!(serve(&mut connected, &format!("{script} a b")), (":1|".to_owned(), false));
     assert_eq!(serve(&mut connected, &(script + &" a".repeat(99))), (":1|".into(), true));
+    let slow = "for _, key in ipairs(KEYS) do redis.call('smembers', key) end return 2";
+    let request = format!("EVAL {} 1 s", slow.replace(' ', "\t"));
+    assert_eq!(serve(&mut connected, &request), (":2|".into(), true));
 }
