@@ -14,24 +14,8 @@ pub(crate) fn existence(
     runner: &mut dyn CommandRunner,
     keys: &[&[u8]],
 ) -> Result<Vec<Reply>, RemoteError> {
-    ask_existence(runner, keys)?;
-    receive_existence(runner, keys)
-}
-
-/// Begins [`existence`], which may follow other commands in a pipeline.
-pub(crate) fn ask_existence(
-    runner: &mut dyn CommandRunner,
-    keys: &[&[u8]],
-) -> Result<(), RemoteError> {
     let commands = keys.chunks(CHUNK_KEYS).map(|chunk| [&[&b"EXISTS"[..]], chunk].concat());
-    CommandBatch::from_iter(commands).send(runner)
-}
-
-/// Completes [`ask_existence`] for the same keys. No other reply may be outstanding.
-pub(crate) fn receive_existence(
-    runner: &mut dyn CommandRunner,
-    keys: &[&[u8]],
-) -> Result<Vec<Reply>, RemoteError> {
+    CommandBatch::from_iter(commands).send(runner)?;
     let mut replies = Vec::with_capacity(keys.len());
     let (mut unclear, mut positions) = (Vec::new(), Vec::new());
     for chunk in keys.chunks(CHUNK_KEYS) {

@@ -18,7 +18,7 @@ pub(crate) use command_runner::{CommandRunner, ask, call, call_for_text, config_
 pub use connect::ping;
 pub(crate) use connect::{connect, connect_for_info, connect_redis};
 pub use error::RemoteError;
-pub(crate) use existence::{ask_existence, existence, receive_existence};
+pub(crate) use existence::existence;
 pub(crate) use headcount_node::health::text::grouped;
 pub(crate) use health::{check_release, overview};
 pub(crate) use moments::{MOMENT_PAUSE, MOMENT_TIMEOUT, read_moment, read_moments};

@@ -14,8 +14,7 @@ use crate::backup::BackupError;
 use crate::backup::{BackupInput, BackupKey, BackupReader, Gap, Section, describe_origin};
 use crate::cli::RestoreOptions;
 use crate::remote::{
-    self, CommandBatch, ProgressMeter, ask, ask_existence, existence, is_lasting, longest_argument,
-    receive, receive_existence,
+    self, CommandBatch, ProgressMeter, ask, existence, is_lasting, longest_argument, receive,
 };
 use groups::TargetGroups;
 use headcount_base::derived_key::Derived;
@@ -169,19 +168,21 @@ fn explain(error: &[u8]) -> String {
     }
 }
 
-/// A RESTORE for each key. Its tag is the error because of which it is sent again.
+/// Two commands for each key: RESTORE and EXISTS. Merging a key that was deleted succeeds without
+/// bringing the key back, which EXISTS tells. It follows at once, before a client consumes the key.
+/// The tag of RESTORE is the error because of which it is sent again.
 type RestoreBatch = CommandBatch<Vec<u8>>;
 
-/// A batch whose replies are outstanding. They are followed by those that tell which of its keys
-/// exist, because merging a key that was deleted succeeds without bringing the key back.
+/// A batch whose replies are outstanding.
 struct SentBatch {
     batch: RestoreBatch,
     /// The reply of EXISTS for each key before the batch.
     before: Vec<Reply>,
 }
 
-fn names(batch: &RestoreBatch) -> Vec<&[u8]> {
-    batch.iter().map(|(_, restore)| restore.at(1)).collect()
+fn push_key(batch: &mut RestoreBatch, restore: &[&[u8]], error: Vec<u8>) {
+    batch.push(error, restore);
+    batch.push(Vec::new(), &[b"EXISTS", restore[1]]);
 }
 
 impl Restore {
@@ -303,7 +304,7 @@ impl Restore {
     }
 
     fn add(&mut self, restore: &[&[u8]]) {
-        self.filling.push(Vec::new(), restore);
+        push_key(&mut self.filling, restore, Vec::new());
     }
 
     fn select(&mut self, db: u64) -> Result<bool, BackupError> {
@@ -334,10 +335,9 @@ impl Restore {
 
     /// Sends a batch. No reply may be outstanding.
     fn send(&mut self, batch: RestoreBatch) -> Result<(), BackupError> {
-        let names = names(&batch);
+        let names: Vec<&[u8]> = batch.iter().step_by(2).map(|(_, restore)| restore.at(1)).collect();
         let before = existence(&mut self.client, &names)?;
         batch.send(&mut self.client)?;
-        ask_existence(&mut self.client, &names)?;
         self.in_flight = Some(SentBatch { batch, before });
         Ok(())
     }
@@ -348,7 +348,7 @@ impl Restore {
         while !self.retries.is_empty() {
             let batch = std::mem::take(&mut self.retries);
             if self.retrying_since.get_or_insert_with(Instant::now).elapsed() >= RETRY_TIMEOUT {
-                let mut keys = batch.iter();
+                let mut keys = batch.iter().step_by(2);
                 return keys.try_for_each(|(error, restore)| self.refuse(restore.at(1), error));
             }
             std::thread::sleep(RETRY_PAUSE);
@@ -361,15 +361,11 @@ impl Restore {
 
     fn read_replies(&mut self) -> Result<(), BackupError> {
         let Some(SentBatch { batch, before }) = self.in_flight.take() else { return Ok(()) };
-        let restored = batch.tags().map(|_| receive(&mut self.client));
-        let restored = restored.collect::<Result<Vec<_>, _>>()?;
-        let after = receive_existence(&mut self.client, &names(&batch))?;
-        let replies = before.into_iter().zip(restored.into_iter().zip(after));
-        for ((_, restore), (before, outcome)) in batch.iter().zip(replies) {
+        for ((_, restore), before) in batch.iter().step_by(2).zip(before) {
             let (name, payload) = (restore.at(1), restore.at(3));
-            match outcome {
+            match (receive(&mut self.client)?, receive(&mut self.client)?) {
                 (Reply::Error(text), _) if self.is_temporary(&text) => {
-                    self.retries.push(text, &restore.all());
+                    push_key(&mut self.retries, &restore.all(), text);
                 }
                 (Reply::Error(text), _) | (_, Reply::Error(text)) if is_lasting(&text) => {
                     self.refuse(name, &text)?
