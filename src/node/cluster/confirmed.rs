@@ -1,7 +1,7 @@
 //! Confirmation of writes by peers and by the disk, for WAIT and WAITAOF.
 //!
 //! Writes are identified by the numbered drain that contains them; see
-//! [`DrainProgress`](headcount_replication::DrainProgress).
+//! [`DrainProgress`].
 
 use crate::{Disk, Node, OutcomeRelay};
 use headcount_config::KeyLevel;
