@@ -54,6 +54,17 @@ pub trait Members {
         0
     }
 
+    /// The bytes that a packed collection takes for what removals have left.
+    fn packed_reset_bytes(&self) -> usize {
+        0
+    }
+
+    /// Removes all members for a DEL, as [`FullMembers::reset`] does. Returns `None`, and changes
+    /// nothing, if this form cannot do that.
+    fn delete_in_place(&mut self, _tombstones: Tombstones) -> Option<()> {
+        None
+    }
+
     /// Prefetches the members with these names, if the collection is large.
     fn load_members(&self, _names: &mut dyn Iterator<Item = &[u8]>) {}
 

@@ -154,7 +154,7 @@ impl ReplicaMap<Stamp> {
         other.tags().all(|tag| self.includes(tag))
     }
 
-    pub(crate) fn tags(&self) -> impl Iterator<Item = Tag> {
+    pub(crate) fn tags(&self) -> impl ExactSizeIterator<Item = Tag> {
         self.entries.iter().map(|(replica, stamp)| Tag::new(*stamp, *replica))
     }
 

@@ -39,6 +39,8 @@ mod packed_conversion;
 mod packed_counts;
 mod packed_deltas;
 mod packed_merge;
+mod packed_tombstones;
+mod packed_upsert;
 mod packed_write;
 mod purge_expired;
 mod recreation;
@@ -77,6 +79,7 @@ pub use scan::{CausalContext, MemberCursor, MemberScan, MemberVisitor, ScanBudge
 pub use sequence::{Ordered, Sequence};
 pub use structure::Structure;
 use structure::Structured;
+pub(crate) use tracking::hash_tag;
 pub use value::{Index, Value};
 pub use view::MembersView;
 

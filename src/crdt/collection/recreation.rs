@@ -261,7 +261,7 @@ impl<V: Value> Collection<V> {
             return reset.or_else(|| mine.revived_by(theirs));
         }
         let may_conflict =
-            theirs.is_recreated() || self.has_reset_parts() && theirs.partly_reset() > 0;
+            theirs.is_recreated() || self.has_reset_parts() && theirs.is_partly_reset();
         let mine = may_conflict.then(|| self.live_member(name))??;
         let unrestored = mine.unrestored_by(theirs).or_else(|| theirs.unrestored_by(&mine));
         unrestored.or_else(|| mine.restored_for(theirs, now_ms))
@@ -303,6 +303,7 @@ impl<V: Value> Compact<V> {
     #[inline]
     pub(super) fn may_need_amendment(&self, delta: &CollectionDelta<'_, V>) -> bool {
         let may_need = |(name, theirs): &(&[u8], Member<V>)| match self {
+            // A packed collection has no expired member, and none that was created again.
             Compact::Packed(_) => theirs.is_recreated(),
             Compact::Full(full) => full.amendment(name, theirs, u64::MAX).is_some(),
         };

@@ -140,6 +140,22 @@ impl<V: Value> TombstoneMap<V> {
         Ok(TombstoneMap { blocks: Some(blocks), table: None })
     }
 
+    /// A map with copies of these records, which may come in any order.
+    pub(super) fn of_records(bytes: &[u8], base_ms: u64) -> TombstoneMap<V> {
+        if bytes.is_empty() {
+            return TombstoneMap::default();
+        }
+        let mut records: Vec<_> = TombstoneRecord::all_in(bytes).map(|(_, it)| it).collect();
+        records.sort_unstable_by_key(|record| record.position);
+        let mut blocks = Box::new(Blocks { base_ms, count: records.len(), ..Blocks::default() });
+        let mut room = bytes.len();
+        for record in records {
+            blocks.edit(record.position, |block| block.push(record, room));
+            room -= record.body.len();
+        }
+        TombstoneMap { blocks: Some(blocks), table: None }
+    }
+
     pub(super) fn get(&self, name: &[u8]) -> Option<Tombstone<V>> {
         self.table.as_ref().and_then(|table| table.get(name)).or_else(|| {
             let (blocks, position) = (self.blocks.as_ref()?, scan_position(name));

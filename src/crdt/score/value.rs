@@ -2,6 +2,7 @@
 
 use super::share::{ScoreCell, ScoreShare};
 use super::{Score, ScoreForm, ScoreOrder, restored, retired};
+use crate::collection::hash_tag;
 use crate::wire::{Decoder, Encoder};
 use crate::{
     Ages, Collection, FoldChange, Key, LocalContribution, LocalScore, Packer, Unpacker, Value,
@@ -47,8 +48,24 @@ impl Mergeable for Score {
     }
 
     fn merge(&mut self, other: &Score) {
-        if *self == *other {
-            return;
+        match (&self.0, &other.0) {
+            (ScoreForm::Written { tag: mine, .. }, ScoreForm::Written { tag, .. })
+                if mine.replica == tag.replica && !tag.replica.is_for_folds() =>
+            {
+                if tag.stamp > mine.stamp {
+                    self.clone_from(other);
+                }
+                return;
+            }
+            (
+                _,
+                ScoreForm::Written { tag: Tag { replica, .. }, .. }
+                | ScoreForm::Counted { replica, .. },
+            ) if self.is_blank() && !replica.is_for_folds() => {
+                return self.clone_from(other);
+            }
+            _ if *self == *other => return,
+            _ => {}
         }
         self.change(|mine| {
             for (replica, theirs) in other.each_share() {
@@ -105,6 +122,19 @@ impl Counting for Score {
             return 0;
         }
         self.digest_of(0, |share| share.has_tombstones().then(|| share.tombstone())).max(1)
+    }
+
+    fn reset_mark(&self) -> u64 {
+        let ScoreForm::Shared(shares) = &self.0 else { return 0 };
+        let reset = shares.iter().filter(|(_, share)| share.has_tombstones());
+        reset.fold(0, |hash, (replica, share)| {
+            let ScoreShare { base, cell } = share.tombstone();
+            let hash = hash_tag(hash, Tag::new(base.stamp, replica));
+            match cell.exists() {
+                true => hash_tag(hash ^ cell.seq_reset, Tag::new(cell.opened, replica)),
+                false => hash,
+            }
+        })
     }
 
     fn only_tombstones(&self) -> Score {
@@ -182,6 +212,11 @@ impl Packable for Score {
 
     fn pack(&self, out: &mut Packer<'_>) -> Option<u8> {
         self.pack_form(out)
+    }
+
+    #[inline]
+    fn packs_resets(&self) -> bool {
+        self.has_tombstones()
     }
 
     fn unpack(from: &Unpacker<'_>) -> Score {

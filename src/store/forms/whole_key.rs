@@ -226,6 +226,10 @@ impl Entry {
             let stamp = deadline.tag().stamp;
             return self.set_state(state, DeadlineWriter::Writer, stamp, deadline.at_ms());
         }
+        let members = self.state.members_mut();
+        if members.and_then(|it| it.delete_in_place(write.tombstones)).is_some() {
+            return;
+        }
         let mut whole = self.take_key(me);
         whole.delete(write);
         self.set_key(whole, me, write.now_ms);

@@ -26,7 +26,7 @@ impl<V: Value> Packed<V> {
     /// The tag of the latest dot in a record.
     #[inline]
     fn tag_of(&self, record: PackedRecord<'_>) -> Tag {
-        match record.body().only_dot(self.created()) {
+        match record.body().only_dot(self.base()) {
             Some(dot) => Tag::new(dot.stamp, self.replica(dot.by.into())),
             None => record.body().latest(&self.header()),
         }
@@ -119,7 +119,7 @@ impl<V: Value> Packed<V> {
     fn simple_record(&self, name: &[u8], dot: PackedDot, bytes: &[u8]) -> Option<Scratch> {
         let mut record = Scratch::new();
         record::append_with::<V, _>(&mut record, name, |out| {
-            dot.append_only(out, self.created());
+            dot.append_only(out, self.base());
             out.extend_from_slice(bytes);
             Some(())
         })?;
@@ -140,7 +140,7 @@ impl<V: Value> Packed<V> {
     /// The latest stamp that `me` has written.
     pub(in crate::collection) fn latest_of(&self, me: Replica) -> Stamp {
         let own = self.indexes_of(me);
-        let dots = self.records().flat_map(|record| record.body().dots(self.created()));
+        let dots = self.records().flat_map(|record| record.body().dots(self.base()));
         dots.filter(|dot| own & 1 << dot.by != 0).map(|dot| dot.stamp).max().unwrap_or_default()
     }
 

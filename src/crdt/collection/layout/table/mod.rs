@@ -277,18 +277,7 @@ impl<V: Value> MemberTable<V> {
 
     /// Applies `edit` to every member that may be partly reset.
     pub(crate) fn edit_partly_reset(&mut self, edit: impl Fn(&mut Member<V>)) {
-        for block in self.blocks.iter_mut() {
-            for (name, mut member) in block.take_others() {
-                edit(&mut member);
-                block.put(
-                    &BlockPosition::Absent,
-                    hash_name(&name),
-                    &name,
-                    member,
-                    &mut self.header,
-                );
-            }
-        }
+        self.blocks.iter_mut().for_each(|block| block.edit_partly_reset(&mut self.header, &edit));
     }
 
     /// The heap bytes of the table, estimated from its first blocks and members.
