@@ -6,7 +6,7 @@ use super::joining;
 use super::keepalives::KeepaliveThread;
 use super::listener::warn_of_secret;
 use super::settings::{NodeIdentity, settings};
-use super::shared::{PeerContext, SECRET_CHANGED};
+use super::shared::{Cause, PeerContext, SECRET_CHANGED};
 use headcount_base::MonoMs;
 use headcount_config::Config;
 use headcount_node::CachedConfig;
@@ -117,7 +117,7 @@ impl Ticker {
         if shared.node.single_server.is_on() {
             shared.node.tick_single_server();
         }
-        shared.follow_up();
+        shared.follow_up(Cause::Tick);
         // The client that has published them may be gone.
         shared.node.release_messages();
         if self.was_new && !shared.engine(|engine, _| engine.catching_up.is_new()) {

@@ -71,10 +71,12 @@ impl ReplicationEngine {
     /// Asks for the confirmations that clients wait for, and sends the acknowledgements that peers
     /// have asked for. That costs less than the tick which either makes due. No script may run.
     ///
-    /// Returns whether anybody waits. The store has been drained then, and the caller has to send
-    /// the frames for all peers.
+    /// Returns whether the store has been drained for anybody who waits. The caller then has to
+    /// send the frames for all peers.
     pub fn exchange_acks(&mut self, keyspace: &Keyspace, now: Now) -> bool {
-        if !self.logs.progress.is_awaited() && !self.ticks.has_ack_request {
+        let is_due = self.ticks.has_ack_request
+            || self.logs.progress.is_awaited() && !self.peers.defer_drain();
+        if !is_due {
             return false;
         }
         // The flags are taken before the drain. A client that sets one later may have written after

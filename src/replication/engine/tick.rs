@@ -331,7 +331,7 @@ impl ReplicationEngine {
             all.fold(now.mono_ms + self.settings().longest_tick_pause_ms(), MonoMs::min)
         };
         let deadline_ms = if is_busy { MonoMs::ZERO } else { deadline_ms() };
-        self.peers.wants_tick = false;
+        self.peers.end_tick();
         self.ticks.plan(deadline_ms, self.membership.settings());
     }
 }
