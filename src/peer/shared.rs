@@ -62,6 +62,7 @@ pub(crate) struct PeerContext {
 /// What [`PeerContext::follow_up`] follows.
 #[derive(Clone, Copy)]
 pub(crate) enum Cause {
+    /// A tick, or a drain that takes its place.
     Tick,
     Frame,
     /// A frame that affects only the peer that has sent it.

@@ -22,6 +22,7 @@ impl ReplicationEngine {
     /// Drains local writes now, unless the journal is full. If `extent` says that a script is
     /// running, the drain leaves out the shards that the script has locked.
     pub fn flush(&mut self, keyspace: &Keyspace, extent: DrainExtent, now: Now) {
+        self.garbage.give_up_fences_for_backup(now);
         match self.logs.can_drain(extent) {
             true => self.drain_upto(keyspace, extent, now),
             false => self.logs.close_batch(self.membership.cluster(&self.peers)),
@@ -127,7 +128,6 @@ impl ReplicationEngine {
             self.merger.merge(&mut target!(self, keyspace, now), &delayed, &mut merged);
         }
         self.note_merged(keyspace, &merged, Default::default, now);
-        self.garbage.give_up_fences_for_backup(now);
         self.garbage.continue_flush(keyspace, facts!(self), now);
 
         if !self.exchange_acks(keyspace, now) {
