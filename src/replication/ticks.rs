@@ -243,8 +243,8 @@ impl Ticks {
         self.drain_ms_for(Urgency::Limit)
     }
 
-    /// Makes a drain due now if counts wait, and it is due within `tick_ms` anyway. The
-    /// caller is awake for a peer's batch. So nodes fall into step, and need fewer wake-ups.
+    /// Makes a drain due now if counts wait, and it is due within `tick_ms` anyway. The caller is
+    /// awake for a peer's batch. So nodes fall into step, and need fewer wake-ups.
     pub(crate) fn join_drain(&mut self, written: &WriteSignal, tick_ms: u64, now: Now) {
         let is_near = self.drain_ms_for(Urgency::Count) <= now.mono_ms + tick_ms;
         self.is_drain_due |= self.follows_write_signal && is_near && written.is_raised();

@@ -1,5 +1,6 @@
 //! One peer: the queue of messages to it, and what it has said in the current pairing.
 
+use super::batching::leave_to_batch;
 use super::missed::Undelivered;
 use super::primaries::Placement;
 use super::receipts::Receipts;
@@ -130,12 +131,21 @@ impl Member {
             self.pairing.queued += 1;
             Receipts::expect_from(self);
         }
-        self.send_soon();
+        if !leave_to_batch() {
+            self.send_soon();
+        }
+    }
+
+    pub(super) fn has_queued(&self) -> bool {
+        !self.pairing.messages.is_empty() || !self.posts.is_empty()
     }
 
     pub(super) fn send_soon(&mut self) {
-        if !std::mem::replace(&mut self.is_due, true) {
-            self.wake.notify_one();
-        }
+        self.make_due().inspect(|wake| wake.notify_one());
+    }
+
+    /// Makes a packet due. Returns what the caller has to notify, unless one was due already.
+    pub(super) fn make_due(&mut self) -> Option<Arc<Notify>> {
+        (!std::mem::replace(&mut self.is_due, true)).then(|| self.wake.clone())
     }
 }

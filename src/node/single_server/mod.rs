@@ -27,6 +27,7 @@
 //! so a thread that holds keys may take both.
 
 mod announcing;
+mod batching;
 mod client_ids;
 mod gaps;
 mod member;
@@ -36,6 +37,7 @@ mod primaries;
 mod receipts;
 mod subscribers;
 
+pub use batching::MessageBatch;
 pub use receipts::Receipts;
 
 use client_ids::ClientIds;

@@ -50,8 +50,8 @@ impl Connection<'_> {
         Ok(())
     }
 
-    /// Defers the replies after a wait for other nodes, if the next request can run at once. Returns
-    /// false if they have to be sent now.
+    /// Defers the replies after a wait for other nodes, if the next request can run at once.
+    /// Returns false if they have to be sent now.
     pub(super) fn share_write(&mut self) -> bool {
         let shares = !self.requests.is_empty()
             && matches!(self.session.after, After::Nothing | After::AwaitForwarding)
