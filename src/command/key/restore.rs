@@ -10,7 +10,7 @@ use headcount_crdt::DecodedState;
 use headcount_node::clock::unix_ms;
 use headcount_replication::{Loss, NotAdmitted, Payload, PayloadError};
 use headcount_resp::KnownError;
-use headcount_store::{EventClasses, KeyRef, NotMerged, Value};
+use headcount_store::{EventClasses, ExportedValue, KeyRef, NotMerged, Value};
 
 pub(crate) const RESTORE: Command = Command {
     name: "restore",
@@ -133,7 +133,9 @@ fn restore_key(call: &mut Call<'_, '_>, options: RestoreKeyOptions) -> Result<()
         return Err(BUSY);
     }
     let ttl_ms = u64::try_from(call.integer(2)?).map_err(|_| INVALID_TTL)?;
-    let dumped = Dumped::open(&call.args[3])?;
+    let bytes = call.args.get(3).unwrap_or_default();
+    let encoded = redis_payload::encoded_state(bytes);
+    let dumped = Dumped::open(bytes, &encoded)?;
     // A group that has lost its data has to see the counts that are overwritten. Otherwise they
     // would be added when a lost node returns, or when the backup is merged, too.
     if let Dumped::Payload(payload) = &dumped
@@ -141,7 +143,7 @@ fn restore_key(call: &mut Call<'_, '_>, options: RestoreKeyOptions) -> Result<()
         && call.node.engine().is_some_and(|it| it.collected.has_lost(payload, Loss::Unstated))
     {
         // A payload that cannot be merged still overwrites the key.
-        let _ = merge_payload(call, Payload::clone(payload).map(Into::into), Loss::Unstated);
+        let _ = merge_payload(call, Payload::clone(payload), Loss::Unstated);
     }
     let from_ms = if options.absolute { 0 } else { call.now_ms() };
     let expires_at_ms = (ttl_ms > 0).then(|| from_ms.saturating_add(ttl_ms));
@@ -162,17 +164,17 @@ fn restore_key(call: &mut Call<'_, '_>, options: RestoreKeyOptions) -> Result<()
 }
 
 /// A deserialized payload.
-enum Dumped {
+enum Dumped<'a> {
     /// The CRDT state from a payload of Headcount, with the contribution of each node.
-    Payload(Box<Payload>),
+    Payload(Box<Payload<DecodedState<'a>>>),
     /// A value from Redis or Valkey.
     Value(Value),
 }
 
-impl Dumped {
-    fn open(bytes: &[u8]) -> Result<Dumped, CommandError> {
-        let encoded = redis_payload::encoded_state(bytes);
-        match redis_payload::read_state(&encoded).map(|it| it.map(DecodedState::into_key)) {
+impl<'a> Dumped<'a> {
+    /// Reads a payload, whose [`redis_payload::encoded_state`] is `encoded`.
+    fn open(bytes: &[u8], encoded: &'a [u8]) -> Result<Dumped<'a>, CommandError> {
+        match redis_payload::read_state(encoded) {
             Ok(payload) => Ok(Dumped::Payload(Box::new(payload))),
             Err(PayloadError::Malformed(_)) => Err(BAD_FORMAT),
             // The value in Redis's format is read even if a newer version has written the state.
@@ -200,8 +202,10 @@ impl Dumped {
 
 /// Returns the value in a payload; `None` if all of it has expired.
 pub(super) fn value_in(bytes: &[u8], name: &[u8]) -> Result<Option<Value>, CommandError> {
-    Ok(match Dumped::open(bytes)? {
-        Dumped::Payload(payload) => Value::of_state(name, payload.state, payload.read_ms.get()),
+    Ok(match Dumped::open(bytes, &redis_payload::encoded_state(bytes))? {
+        Dumped::Payload(payload) => {
+            ExportedValue::of_decoded(name, payload.state, payload.read_ms.get()).map(|it| it.value)
+        }
         Dumped::Value(value) => Some(value),
     })
 }
