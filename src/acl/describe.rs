@@ -118,8 +118,13 @@ impl Selector {
         words: &mut Vec<Vec<u8>>,
     ) {
         for command in catalog.commands() {
-            let (is_in, name) = (self.commands.contains(command), catalog.name(command));
-            if said.commands.contains(command) != is_in {
+            let is_in = self.commands.contains(command);
+            let is_said = said.commands.contains(command) == is_in;
+            if is_said && self.first_args.is_empty() {
+                continue;
+            }
+            let name = catalog.name(command);
+            if !is_said {
                 let sign = if is_in { '+' } else { '-' };
                 words.push(format!("{sign}{name}").into_bytes());
                 said.put(command, is_in, catalog);
@@ -136,7 +141,8 @@ impl Selector {
 fn best(categories: &[&Category], left: &CommandSet, adds: bool) -> Option<usize> {
     let mut best: Option<(usize, usize, usize)> = None;
     for (at, category) in categories.iter().enumerate() {
-        let same = category.members.iter().filter(|member| left.contains(**member) == adds).count();
+        let common = left.count_common(&category.set);
+        let same = if adds { common } else { category.members.len() - common };
         let different = category.members.len() - same;
         let is_better = best.is_none_or(|(_, most, least)| {
             different < least || (different == least && same > most)
