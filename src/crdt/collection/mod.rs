@@ -152,10 +152,8 @@ impl<V: Value> Collection<V> {
 
     /// Whether `member` is live and has a live dot of the replica `by`.
     pub fn has_added(&self, member: &[u8], by: Replica) -> bool {
-        let is_by = |member: MemberRef<'_, V>| {
-            member.member().dots().iter().any(|dot| dot.replica == by && dot.is_live())
-        };
-        self.members.get(member).is_some_and(is_by)
+        let is_by = |dot: &dots::Dot| dot.replica == by && dot.is_live();
+        self.live_member(member).is_some_and(|known| known.dots().iter().any(is_by))
     }
 
     /// The tag of the latest write of a live member.
