@@ -40,7 +40,7 @@ pub use latencies::{LATENCY_BUCKETS, Latencies};
 pub use name::Name;
 pub use node_id::NodeId;
 pub use one_line::OneLine;
-pub use prefetch::{prefetch, prefetch_start};
+pub use prefetch::{prefetch, prefetch_all, prefetch_start};
 pub use replica::Replica;
 pub use replica_index::ReplicaIndex;
 pub use scratch::Scratch;
