@@ -2,7 +2,9 @@
 
 use super::counts::BUSY_PACKED_MAX;
 use super::tracking::hash_of_resets;
-use super::{Collection, Index, MemberCursor, MemberDeadline, Merged, Packed, Structured, Value};
+use super::{
+    Collection, Index, MemberCursor, MemberDeadline, Merged, Packed, Series, Structured, Value,
+};
 use crate::wire::Encoder;
 use crate::{Collections, FullMembers, Kind, Members, MembersDelta, Tombstones, Write};
 use headcount_base::{Replica, SlimBox, Stamp, Tag, prefetch};
@@ -130,6 +132,18 @@ impl<V: Value> Compact<V> {
             full.members.load();
             full.tombstones.load();
             full.index.load();
+            full.series.load();
+        }
+    }
+
+    /// Prefetches the causal context and the unsent names, after [`Compact::load_parts`].
+    #[inline]
+    pub fn load_seen(&self) {
+        if let Compact::Full(full) = self {
+            full.tracking.iter().for_each(|tracking| {
+                tracking.seen.load();
+                tracking.unsent.names().into_iter().for_each(prefetch);
+            });
         }
     }
 

@@ -63,6 +63,7 @@ impl Keyspace {
             }
             if self.history.keeps_invisible_entries() {
                 entries.iter().for_each(|entry| entry.load_parts());
+                entries.iter().for_each(|entry| entry.load_seen());
             }
             if !will_write && self.recording.rules().is_some() {
                 entries.iter().for_each(|entry| entry.load_minute(None));
@@ -88,7 +89,9 @@ impl Keyspace {
             held.iter().for_each(|shard| shard.sums.lock().prefetch());
         }
         for keys in keys.chunks(AT_ONCE) {
-            load_entries(keys.iter().copied()).iter().for_each(|entry| entry.load_parts());
+            let entries = load_entries(keys.iter().copied());
+            entries.iter().for_each(|entry| entry.load_parts());
+            entries.iter().for_each(|entry| entry.load_seen());
         }
         if is_recording {
             keys.clear();
