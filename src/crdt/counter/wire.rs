@@ -4,8 +4,8 @@ use super::Counter;
 use crate::LoneCount;
 use crate::wire::{Decoder, Encoder, flag_if};
 use crate::{
-    Count, CounterCell, DeadlineRegister, FloatCell, Overlays, Plain, PlainCell, Register,
-    ReplicaMap,
+    Count, CounterCell, DeadlineRegister, Deletion, FloatCell, Overlays, Plain, PlainCell,
+    Register, ReplicaMap,
 };
 use headcount_base::codec::{Malformed, put_varint_128};
 use headcount_base::decimal::Decimal;
@@ -165,6 +165,17 @@ impl Encoder {
         self.replica(tag.replica);
     }
 
+    pub(crate) fn deleted_counter(&mut self, &Deletion { created, added, .. }: &Deletion) {
+        if added == 0 {
+            return self.reset_base(created);
+        }
+        self.byte(CREATED | CELLS);
+        self.stamp(created.stamp);
+        self.cell_head(created.replica, RESET, created.stamp, created.stamp);
+        self.varint(added);
+        self.varint(0);
+    }
+
     /// Writes the counter of a [`Count`].
     pub(crate) fn count(&mut self, count: &Count) {
         self.byte(flag_if(count.created != Stamp::NEVER, CREATED) | CELLS);
@@ -205,6 +216,28 @@ impl<'a> Decoder<'a> {
             return Ok(None);
         }
         Ok(Some(Tag::new(self.stamp()?, self.replica()?)).filter(|tag| tag.stamp != Stamp::NEVER))
+    }
+
+    /// Reads the counter of a [`Deletion`]. Returns `None` if the counter has another shape.
+    pub(crate) fn deleted_counter(
+        &mut self,
+        id: Tag,
+        deadline: DeadlineRegister,
+    ) -> Result<Option<Deletion>, Malformed> {
+        let start = self.checkpoint();
+        if let Some(created) = self.reset_base()? {
+            return Ok(Some(Deletion { id, deadline, created, added: 0 }));
+        }
+        self.roll_back(start);
+        if self.byte()? != CREATED | CELLS {
+            return Ok(None);
+        }
+        let (stamp, (replica, flags)) = (self.stamp()?, self.replica_and(CELL_BITS)?);
+        if flags != OPENED_AT_CREATION | RESET || stamp == Stamp::NEVER {
+            return Ok(None);
+        }
+        let (created, added, left) = (Tag::new(stamp, replica), self.varint()?, self.varint()?);
+        Ok((added > 0 && left == 0).then_some(Deletion { id, deadline, created, added }))
     }
 
     /// Reads the counter of a [`Count`] into one that has no cells. Returns false if the counter

@@ -31,6 +31,11 @@ pub(super) enum DroppedPart {
 }
 
 impl Dropped {
+    /// The whole generation with this id.
+    pub fn generation(id: Tag) -> Dropped {
+        Dropped([(id, DroppedPart::Generation)].into())
+    }
+
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

@@ -3,8 +3,8 @@
 use super::Key;
 use crate::wire::{Decoder, Encoder};
 use crate::{
-    Compact, Count, CountDelta, Counter, DeadlineRegister, Field, Members, MembersDelta, Plain,
-    StringPatch,
+    Compact, Count, CountDelta, Counter, DeadlineRegister, Deletion, Field, Members, MembersDelta,
+    Plain, StringPatch,
 };
 use headcount_base::{Replica, Stamp, Tag};
 use std::borrow::Cow;
@@ -13,6 +13,7 @@ use std::borrow::Cow;
 pub enum Delta<'a> {
     Plain(Plain<'a>),
     Count(&'a Count),
+    Deletion(Deletion),
     /// The id and the deadline of a key's only generation, and the changes of its only collection
     /// ([`Members::encode_delta`]).
     Members(Tag, DeadlineRegister, &'a dyn Members),
@@ -38,6 +39,7 @@ pub enum Delta<'a> {
 pub enum DecodedState<'a> {
     Plain(Plain<'a>),
     Count(Count),
+    Deletion(Deletion),
     /// The id, the deadline and the only collection of a key's only generation.
     Members(Tag, DeadlineRegister, MembersDelta<'a>),
     /// As `Members`, for a hash with one count of one field.
@@ -69,6 +71,7 @@ impl DecodedState<'_> {
         match self {
             DecodedState::Plain(plain) => plain.max_stamp(),
             DecodedState::Count(count) => count.max_stamp(),
+            DecodedState::Deletion(deletion) => deletion.max_stamp(),
             DecodedState::Members(id, deadline, delta) => {
                 delta.max_stamp().max(deadline.tag().stamp).max(id.stamp)
             }
@@ -96,7 +99,10 @@ impl DecodedState<'_> {
             DecodedState::Members(.., delta) => delta.for_each_name(visit),
             DecodedState::FieldCount(.., delta) => visit(delta.name()),
             DecodedState::Key(key) => key.for_each_member_name(visit),
-            DecodedState::Plain(_) | DecodedState::Count(_) | DecodedState::Patch(_) => {}
+            DecodedState::Plain(_)
+            | DecodedState::Count(_)
+            | DecodedState::Deletion(_)
+            | DecodedState::Patch(_) => {}
         }
     }
 
@@ -111,6 +117,7 @@ impl DecodedState<'_> {
         match self {
             DecodedState::Plain(plain) => plain.to_key(),
             DecodedState::Count(count) => count.to_key(),
+            DecodedState::Deletion(deletion) => deletion.to_key(),
             DecodedState::Members(id, deadline, delta) => {
                 Key::single(id, deadline, Counter::default(), delta.into_collections())
             }

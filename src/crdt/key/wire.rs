@@ -52,6 +52,11 @@ impl Encoder {
                 self.head(count.id, &count.deadline);
                 self.count(count);
             }
+            Delta::Deletion(deletion) => {
+                self.byte(COUNTER | head_flags(deletion.id, &deletion.deadline));
+                self.head(deletion.id, &deletion.deadline);
+                self.deleted_counter(deletion);
+            }
             Delta::Members(id, deadline, members) => {
                 self.only_collection(*id, deadline, members.kind());
                 members.encode_delta(self);
@@ -216,9 +221,14 @@ impl<'a> Decoder<'a> {
         {
             return Ok(true);
         }
+        self.roll_back(start.clone());
+        if let Some(plain) = self.plain_counter(id, deadline)? {
+            *state = DecodedState::Plain(plain);
+            return Ok(true);
+        }
         self.roll_back(start);
-        let plain = self.plain_counter(id, deadline)?;
-        Ok(plain.map(|plain| *state = DecodedState::Plain(plain)).is_some())
+        let deletion = self.deleted_counter(id, deadline)?;
+        Ok(deletion.map(|deletion| *state = DecodedState::Deletion(deletion)).is_some())
     }
 
     /// Reads a whole key or a delta, to be merged into the local state.

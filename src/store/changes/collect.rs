@@ -16,10 +16,10 @@
 
 use super::OldNames;
 use crate::forms::{DIRTY, EXPIRED, Entry, HAS_TOMBSTONES};
-use crate::key::KeyRef;
+use crate::key::{KeyRef, may_have_tokens};
 use crate::table::{EntrySummary, Keyspace, ListedKey, Shard, db_of};
 use headcount_base::{Name, Tag};
-use headcount_crdt::{Adoption, Dropped, Due, GcCycle, Key, Postponed};
+use headcount_crdt::{Adoption, Deletion, Dropped, Due, GcCycle, Key, Postponed};
 use smallvec::SmallVec;
 use std::collections::BTreeSet;
 
@@ -129,7 +129,13 @@ impl TombstoneCollector<'_> {
                 false => listings.contains(&listed.with_tombstones(entry.tombstones_noted())),
             };
             let is_unlisted = !has_gc_cycles && !is_whole && entry.flags.has(HAS_TOMBSTONES);
+            let last = self.last_tombstone(entry, key).filter(|_| is_whole && old.is_none());
             shard.collected = shard.collected.max(confirmed.upto);
+            if let Some(id) = last {
+                self.keyspace.drop_key_locked(&mut shard, key);
+                step.dropped.push((key.db, name.clone(), Dropped::generation(id)));
+                continue;
+            }
             self.edit_garbage(&mut shard, key, now_ms, |_, state| {
                 let is_old = |id| old.is_some_and(|old| old.has_generation(key, id));
                 let tables = state.collect_tables(now_ms, due, |id| !is_old(id));
@@ -224,6 +230,14 @@ impl TombstoneCollector<'_> {
             state.drop_again(dropped);
             Collected::default()
         });
+    }
+
+    /// The id of the entry's generation, if a drained inline tombstone is all that the entry has.
+    /// Its collection leaves nothing, so it needs no whole key.
+    fn last_tombstone(self, entry: &Entry, key: KeyRef<'_>) -> Option<Tag> {
+        let Deletion { id, deadline, .. } = entry.deletion(self.keyspace.me())?;
+        let has_more = deadline.at_ms().is_some() || entry.has_superseded();
+        (!has_more && !entry.flags.has(DIRTY) && !may_have_tokens(key.db, key.name)).then_some(id)
     }
 
     fn settle_deadlines(self, shard: &mut Shard, key: KeyRef<'_>, now_ms: u64) {

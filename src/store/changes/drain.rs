@@ -378,6 +378,9 @@ impl Entry {
                 let renewal = (is_partial && plain.counted.is_none()).then(|| renewal_of(&plain));
                 return sink(&self.name, &renewal.as_ref().map_or(Delta::Plain(plain), Delta::Key));
             }
+            if let Some(deletion) = self.deletion(me) {
+                return sink(&self.name, &Delta::Deletion(deletion));
+            }
             let (id, ends) = (self.id(), self.deadline(me));
             if omits_others
                 && let Some(State::Hash(fields)) = self.state.in_place()

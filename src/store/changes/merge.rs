@@ -185,6 +185,7 @@ impl Keyspace {
             DecodedState::Key(_)
             | DecodedState::Plain(_)
             | DecodedState::Count(_)
+            | DecodedState::Deletion(_)
             | DecodedState::Patch(_) => false,
         };
         let stable = &shard.stable_deadlines;

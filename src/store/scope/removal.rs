@@ -3,6 +3,7 @@
 
 use super::author::Notice;
 use super::keys::Keys;
+use super::written::Written;
 use crate::forms::Entry;
 use crate::key::KeyRef;
 use crate::table::{Garbage, Removal};
@@ -67,7 +68,7 @@ impl<'k> Keys<'k> {
             return self.remove(key);
         }
         let me = self.keyspace.me();
-        let visible = self.change(key, |entry, write| {
+        let visible = self.change_part(key, Written::Deletion, Notice::ALL, |entry, write| {
             let visible = entry.kind(write.now_ms).is_some();
             entry.delete(me, write);
             if afterwards == Afterwards::StaysDeleted {

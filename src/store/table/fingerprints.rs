@@ -209,7 +209,9 @@ impl Keyspace {
 impl Entry {
     /// The fingerprint of the live state, computed without copying collections.
     fn fingerprint(&mut self, me: Replica, now_ms: u64) -> u64 {
-        if self.is_past(now_ms) {
+        if self.is_past(now_ms)
+            || matches!(*self.state, State::Deleted(_) | State::DeletedString(_))
+        {
             return 0;
         }
         let ends = self.deadline(me);
