@@ -235,6 +235,10 @@ impl<'k> Keys<'k> {
         for keys in keys.chunks(AT_ONCE) {
             let held = |key: &KeyRef<'_>| Some((self.guard(*key)?.shard(), key.hash));
             load_entries(keys.iter().filter_map(held));
+            if self.are_exclusive() && self.keyspace.history.tracks_changes() {
+                let shards = keys.iter().filter_map(held);
+                shards.for_each(|(shard, _)| shard.dirty().lock().prefetch_end());
+            }
         }
     }
 

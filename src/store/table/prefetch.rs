@@ -1,6 +1,7 @@
 //! Prefetches entries before they are used, by a pipeline, a merge or a drain.
 
 use super::keyspace::Keyspace;
+use super::listed_keys::ListedKey;
 use super::pending_sums::GAUGE;
 use super::shard::{Shard, ShardUse, load_shard};
 use super::shard_count::shard_count;
@@ -68,6 +69,20 @@ impl Keyspace {
             if !will_write && self.recording.rules().is_some() {
                 entries.iter().for_each(|entry| entry.load_minute(None));
             }
+        }
+    }
+
+    /// Prefetches the shards of a command's keys. Locking them in turn would wait for each miss.
+    pub(crate) fn load_shards(&self, keys: &[KeyRef<'_>], will_write: bool) {
+        let usage = if will_write { ShardUse::Write } else { ShardUse::Read };
+        keys.iter().for_each(|key| load_shard(self.shard(self.lock_of(*key)), usage));
+    }
+
+    /// Prefetches the first [`AT_ONCE`] keys of a list for garbage collection.
+    pub(crate) fn prefetch_listed(&self, keys: &[ListedKey]) {
+        for keys in keys[..keys.len().min(AT_ONCE)].chunk_by(|one, next| one.db == next.db) {
+            let hashes: SmallVec<u64, AT_ONCE> = keys.iter().map(|key| key.hash).collect();
+            self.prefetch(keys[0].db, &hashes, false);
         }
     }
 
