@@ -33,6 +33,7 @@ mod slim;
 mod stamp;
 mod strtod;
 mod time;
+mod word_table;
 
 pub use entry_id::EntryId;
 pub use key_slot::{FIRST_GROUP, KEY_SLOTS, hash_tag, key_slot};
@@ -47,3 +48,4 @@ pub use scratch::Scratch;
 pub use slim::{SlimBox, SlimBytes};
 pub use stamp::{ShortStamp, Stamp, Tag};
 pub use time::{MonoMs, UnixMs};
+pub use word_table::WordTable;

@@ -70,12 +70,7 @@ impl Entry {
             DecodedState::Count(Count { id, deadline, created, cells }) => {
                 let known = self.state.created();
                 (*created <= known && is_same(self, *id, deadline)).then_some(())?;
-                *has_changed = if let Some(count) = self.state.merged_rising_mut() {
-                    count.raise(known, cells, me)?
-                } else {
-                    let State::Merged { count, .. } = self.state.in_place()? else { return None };
-                    count.raise(known, cells, me)?
-                };
+                *has_changed = self.state.raise_cells(known, cells, me)?;
                 Some(())
             }
             DecodedState::Members(id, deadline, MembersDelta::Set(delta)) => {

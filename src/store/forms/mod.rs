@@ -1,7 +1,8 @@
 //! How the store holds one key in memory. An `Entry` has the key's name, its deadline, and its
 //! value in one of these forms, which `state` lists and `form` explains:
 //!
-//! - counters: `rising_counter`, `own_count`, `merged_count`, `based_count`, `packed_number`;
+//! - counters: `rising_counter`, `own_count`, `small_count`, `merged_count`, `based_count`,
+//!   `packed_number`;
 //! - counters with a deadline: `expiring_count`;
 //! - strings: `stamped_string`, `brief_string`, `growing_string`, `updated_string`;
 //! - tombstones of both: `deleted`;
@@ -22,7 +23,9 @@
 //! | a counter that one node has incremented | none |
 //! | the same with a deadline | 16 |
 //! | a counter that one node has incremented and decremented | 24 |
-//! | a counter of about three nodes that was never set | 32, or 48 after a decrement here |
+//! | a counter below 65,536 that up to three nodes have incremented | 16 |
+//! | the same with a deadline | 24 |
+//! | any other counter of about three nodes that was never set | 32, or 48 after a decrement here |
 //! | the same with a deadline | 40, or 80 after a decrement here |
 //! | an integer that one node has set and then incremented | 40 |
 //! | a string | 8, and its bytes |
@@ -61,6 +64,7 @@ mod own_count;
 mod packed_number;
 mod rising_counter;
 mod short_number;
+mod small_count;
 mod smallest_form;
 mod stamped_string;
 mod state;

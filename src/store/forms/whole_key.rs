@@ -126,7 +126,11 @@ impl Entry {
     pub(crate) fn is_merged_count(&self) -> bool {
         matches!(
             *self.state,
-            State::MergedRising { .. } | State::Merged { .. } | State::ExpiringMerged { .. }
+            State::Small { .. }
+                | State::MergedRising { .. }
+                | State::Merged { .. }
+                | State::ExpiringSmall { .. }
+                | State::ExpiringMerged { .. }
         )
     }
 

@@ -18,7 +18,9 @@ impl Entry {
                 string.suffix().first_chunk().map_or(NEVER_EXPIRES, |ms| u64::from_le_bytes(*ms))
             }
             StateStorage::Inline(
-                State::ExpiringRising { deadline, .. } | State::ExpiringMerged { deadline, .. },
+                State::ExpiringRising { deadline, .. }
+                | State::ExpiringSmall { deadline, .. }
+                | State::ExpiringMerged { deadline, .. },
             ) => deadline.expires_at_ms(),
             StateStorage::Inline(_) => NEVER_EXPIRES,
             StateStorage::WithDeadline(boxed) => boxed.0.ms,
