@@ -89,10 +89,6 @@ impl<T: Named> NameTable<T> {
         NamedEntries { entries: self.entries.iter(), left: self.len() }
     }
 
-    pub fn iter_mut(&mut self) -> impl Iterator<Item = &mut T> {
-        self.entries.iter_mut()
-    }
-
     /// Inserts an entry at the last position; the table must have none of its name, whose hash is
     /// `hash`.
     pub fn insert(&mut self, hash: u64, entry: T) {

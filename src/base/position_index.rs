@@ -76,7 +76,12 @@ impl PositionIndex {
     }
 
     /// Adds a position. The caller has checked [`PositionIndex::has_room`].
-    pub(crate) fn insert<T: Named>(&mut self, hash: u64, position: usize, entries: &EntryChunks<T>) {
+    pub(crate) fn insert<T: Named>(
+        &mut self,
+        hash: u64,
+        position: usize,
+        entries: &EntryChunks<T>,
+    ) {
         match self {
             PositionIndex::Few(position_index, controls) => {
                 let hash_at = |at: &u16| entries.hash(usize::from(*at));

@@ -218,9 +218,7 @@ impl DirectKey<'_> {
         let atomic_counter =
             entry.atomic_counter(self.context.access.now_ms).ok_or(AccessError::NeedsExclusive)?;
         self.note_use(entry);
-        if keyspace.is_unmarked(entry) {
-            keyspace.mark_counted(keyspace.lock_of(key), self.shard().dirty(), key.hash, entry);
-        }
+        keyspace.mark_shared(self.shard(), key, entry);
         let sum = atomic_counter.add(by)?;
         if keyspace.recording.has_history(key.name) {
             keyspace.recording.note_increment(

@@ -94,9 +94,10 @@ impl TombstoneCollector<'_> {
         while let Some(lock) = locks.next_if(|_| budget > 0) {
             let mut shard = self.keyspace.shard(lock).write();
             budget = budget.saturating_sub(shard.len() / ENTRIES_PER_KEY);
-            for entry in
-                shard.iter_mut().filter(|it| it.flags.has(HAS_TOMBSTONES) || it.noted() > 0)
-            {
+            for position in 0..shard.len() {
+                let is_listed = |it: &Entry| it.flags.has(HAS_TOMBSTONES) || it.noted() > 0;
+                let found = shard.at(position).is_some_and(is_listed);
+                let Some(entry) = found.then(|| shard.at_mut(position)).flatten() else { continue };
                 entry.note_unlisted();
                 self.keyspace.gc.note_key(ListedKey::new(db_of(lock), hash_name(&entry.name)));
             }

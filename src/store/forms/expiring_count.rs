@@ -112,12 +112,18 @@ impl State {
     /// Whether the state is a counter that can hold its deadline, or does.
     #[inline]
     pub(super) fn can_hold_times(&self) -> bool {
-        matches!(self, State::Rising { .. } | State::Small { .. } | State::MergedRising { .. }) || self.holds_times()
+        matches!(self, State::Rising { .. } | State::Small { .. } | State::MergedRising { .. })
+            || self.holds_times()
     }
 
     #[inline]
     pub(super) fn holds_times(&self) -> bool {
-        matches!(self, State::ExpiringRising { .. } | State::ExpiringSmall { .. } | State::ExpiringMerged { .. })
+        matches!(
+            self,
+            State::ExpiringRising { .. }
+                | State::ExpiringSmall { .. }
+                | State::ExpiringMerged { .. }
+        )
     }
 
     /// Makes a counter hold these times. It gets the box of the `replaced` state if that fits.

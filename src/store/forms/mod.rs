@@ -15,8 +15,8 @@
 //! `superseded` holds expired generations apart from the state.
 //!
 //! An entry takes 48 bytes: 24 for the name (up to 23 bytes in place), 16 for the state, 4 for its
-//! usage, and 4 for flags and the writer. A node with peers also keeps a fingerprint of 8 bytes. On
-//! the heap, a form takes these bytes:
+//! usage, and 4 for flags and the writer. A node with peers also keeps a fingerprint of 8 bytes,
+//! except for most counters. On the heap, a form takes these bytes:
 //!
 //! | state | bytes |
 //! |---|---|

@@ -123,6 +123,15 @@ impl Entry {
         self.is_merged_count() && self.flags.has(PARTLY_DIRTY)
     }
 
+    /// Whether the entry has one of the compact forms of a counter that was never set or reset.
+    #[inline]
+    pub(crate) fn is_count(&self) -> bool {
+        matches!(
+            *self.state,
+            State::Rising { .. } | State::ExpiringRising { .. } | State::OwnCount(_)
+        ) || self.is_merged_count()
+    }
+
     pub(crate) fn is_merged_count(&self) -> bool {
         matches!(
             *self.state,

@@ -210,9 +210,7 @@ impl<'k> Keys<'k> {
     pub(crate) fn mark_shared(&self, key: KeyRef<'_>, entry: &Entry) -> Result<(), AccessError> {
         let shard = self.guard(key).map(Guard::shard).filter(|shard| !shard.needs_copy(key));
         let shard = shard.ok_or(AccessError::NeedsExclusive)?;
-        if self.keyspace.is_unmarked(entry) {
-            self.keyspace.mark_counted(self.keyspace.lock_of(key), shard.dirty(), key.hash, entry);
-        }
+        self.keyspace.mark_shared(shard, key, entry);
         Ok(())
     }
 
