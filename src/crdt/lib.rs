@@ -78,14 +78,16 @@ pub use field::{Field, Hash};
 pub use float_cell::FloatCell;
 pub use fold::{Fold, FoldChange, FoldStep, Received, RetiredWriters};
 pub use generation::Generation;
-pub use key::{Adoption, Deadline, DecodedState, Delta, Dropped, ExternalWrite, Key, KeyDelta};
+pub use key::{
+    Adoption, CellsDelta, Deadline, DecodedState, Delta, Dropped, ExternalWrite, Key, KeyDelta,
+};
 pub use limit::{HeldAmounts, Limit, LimitHolder};
 pub use list::{End, List, ListElement, ListWriter, LongList, Side};
 pub use list_view::ListView;
 pub use local_contribution::{LocalContribution, LocalFloat, LocalScore};
 pub use members::{FullMembers, Members};
-pub use overlay::Overlay;
 pub(crate) use overlay::{BitOverlay, Overlays, Raised, RegisterOverlay};
+pub use overlay::{CellKind, Overlay};
 pub use plain::{Plain, PlainCell};
 pub use position::position_stamp;
 pub use progress::{CellProgress, Fate, Progress};

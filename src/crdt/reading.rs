@@ -69,7 +69,15 @@ pub struct LayeredBase<'a> {
     bits: SmallVec<&'a BitOverlay, 1>,
 }
 
-impl LayeredBase<'_> {
+impl<'a> LayeredBase<'a> {
+    /// As [`StringParts::layered`], for a single counter.
+    #[inline]
+    pub(crate) fn of(counter: &'a Counter) -> Option<LayeredBase<'a>> {
+        let bits = counter.bits().filter(|_| !counter.is_counted())?;
+        let base = counter.base().get().map_or(&[][..], |(_, string)| string);
+        Some(LayeredBase { base, bits: [bits].into() })
+    }
+
     pub fn len_bytes(&self) -> usize {
         let bits = self.bits.iter().map(|bits| bits.visible().len_bytes()).max().unwrap_or(0);
         bits.max(self.base.len())
@@ -117,14 +125,16 @@ impl LayeredBase<'_> {
 
     /// A range of the string, if a single layer has it in one piece.
     fn stored(&self, range: Range<usize>) -> Option<&[u8]> {
-        let mut layers = self.bits.iter().map(|bits| bits.visible());
         let is_beyond_base = self.base.len() <= range.start;
-        match (layers.find(|bits| bits.touches(range.clone())), is_beyond_base) {
-            (None, true) => ZEROS.get(..range.len()),
-            (None, false) => self.base.get(range),
-            (Some(only), true) if self.bits.len() == 1 => only.over_zeros(range),
-            (Some(_), _) => None,
+        if let ([only], true) = (&self.bits[..], is_beyond_base)
+            && let Some(ones) = only.visible().over_zeros(range.clone())
+        {
+            return Some(ones);
         }
+        if self.bits.iter().any(|bits| bits.visible().touches(range.clone())) {
+            return None;
+        }
+        if is_beyond_base { ZEROS.get(..range.len()) } else { self.base.get(range) }
     }
 }
 

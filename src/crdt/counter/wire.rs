@@ -4,8 +4,8 @@ use super::Counter;
 use crate::LoneCount;
 use crate::wire::{Decoder, Encoder, flag_if};
 use crate::{
-    Count, CounterCell, DeadlineRegister, Deletion, FloatCell, Overlays, Plain, PlainCell,
-    Register, ReplicaMap,
+    CellsDelta, Count, CounterCell, DeadlineRegister, Deletion, FloatCell, Overlays, Plain,
+    PlainCell, Register, ReplicaMap,
 };
 use headcount_base::codec::{Malformed, put_varint_128};
 use headcount_base::decimal::Decimal;
@@ -187,6 +187,15 @@ impl Encoder {
         }
     }
 
+    /// Writes the counter of a [`CellsDelta`].
+    pub(crate) fn cells_delta(&mut self, delta: &CellsDelta) {
+        self.byte(flag_if(delta.created != Stamp::NEVER, CREATED) | OVERLAYS);
+        if delta.created != Stamp::NEVER {
+            self.stamp(delta.created);
+        }
+        Overlays::encode_written(delta.kind, &delta.cells, self);
+    }
+
     /// Begins a cell of any kind: its replica and flags, and the stamp at which it was opened.
     #[inline]
     fn cell_head(&mut self, replica: Replica, flags: u8, opened: Stamp, created: Stamp) {
@@ -260,6 +269,20 @@ impl<'a> Decoder<'a> {
                 return Ok(true);
             }
         }
+    }
+
+    /// Reads the counter of a [`CellsDelta`]. Returns `None` if the counter has another shape.
+    pub(crate) fn cells_delta(
+        &mut self,
+        id: Tag,
+        deadline: DeadlineRegister,
+    ) -> Result<Option<CellsDelta>, Malformed> {
+        if self.byte()? != CREATED | OVERLAYS {
+            return Ok(None);
+        }
+        let (created, mut cells) = (self.stamp()?, Default::default());
+        let kind = Overlays::read_written(&mut cells, self)?;
+        Ok(kind.map(|kind| CellsDelta { id, deadline, created, kind, cells }))
     }
 
     /// Reads a counter that has only the increments of `writer`. Returns `None` for any other.

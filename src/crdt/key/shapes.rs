@@ -1,6 +1,6 @@
 //! The forms in which a key's changes are encoded and decoded. The common shapes need no [`Key`].
 
-use super::Key;
+use super::{CellsDelta, Key};
 use crate::wire::{Decoder, Encoder};
 use crate::{
     Compact, Count, CountDelta, Counter, DeadlineRegister, Deletion, Field, Members, MembersDelta,
@@ -24,6 +24,7 @@ pub enum Delta<'a> {
     OwnCounts(Tag, DeadlineRegister, &'a Compact<Field>),
     /// The id of a hash that has never had a deadline, and this replica's count of one field.
     FieldCount(Tag, &'a CountDelta<'a>),
+    Cells(&'a CellsDelta),
     Key(&'a Key),
     /// A change within a long string.
     Patch(&'a StringPatch<'a>),
@@ -44,6 +45,7 @@ pub enum DecodedState<'a> {
     Members(Tag, DeadlineRegister, MembersDelta<'a>),
     /// As `Members`, for a hash with one count of one field.
     FieldCount(Tag, DeadlineRegister, CountDelta<'a>),
+    Cells(CellsDelta),
     Key(Box<Key>),
     /// A change within a long string. It is no state by itself, so as a key it is empty.
     Patch(StringPatch<'a>),
@@ -78,6 +80,7 @@ impl DecodedState<'_> {
             DecodedState::FieldCount(id, deadline, delta) => {
                 delta.max_stamp().max(deadline.tag().stamp).max(id.stamp)
             }
+            DecodedState::Cells(cells) => cells.max_stamp(),
             DecodedState::Key(key) => key.max_stamp(),
             DecodedState::Patch(patch) => patch.stamp,
         }
@@ -102,6 +105,7 @@ impl DecodedState<'_> {
             DecodedState::Plain(_)
             | DecodedState::Count(_)
             | DecodedState::Deletion(_)
+            | DecodedState::Cells(_)
             | DecodedState::Patch(_) => {}
         }
     }
@@ -124,6 +128,7 @@ impl DecodedState<'_> {
             DecodedState::FieldCount(id, deadline, delta) => {
                 DecodedState::Members(id, deadline, delta.to_members()).into_key()
             }
+            DecodedState::Cells(cells) => cells.to_key(),
             DecodedState::Key(key) => *key,
             DecodedState::Patch(_) => Key::default(),
         }

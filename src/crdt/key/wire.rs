@@ -73,6 +73,11 @@ impl Encoder {
                 self.only_collection(*id, &DeadlineRegister::default(), Kind::Hash);
                 count.encode(self);
             }
+            Delta::Cells(cells) => {
+                self.byte(COUNTER | head_flags(cells.id, &cells.deadline));
+                self.head(cells.id, &cells.deadline);
+                self.cells_delta(cells);
+            }
             Delta::Key(key) => self.key(key),
             Delta::Patch(patch) => {
                 self.byte(if patch.parts.len() == 1 { PATCH } else { COUNTED_PATCH });
@@ -226,9 +231,14 @@ impl<'a> Decoder<'a> {
             *state = DecodedState::Plain(plain);
             return Ok(true);
         }
+        self.roll_back(start.clone());
+        if let Some(deletion) = self.deleted_counter(id, deadline)? {
+            *state = DecodedState::Deletion(deletion);
+            return Ok(true);
+        }
         self.roll_back(start);
-        let deletion = self.deleted_counter(id, deadline)?;
-        Ok(deletion.map(|deletion| *state = DecodedState::Deletion(deletion)).is_some())
+        let cells = self.cells_delta(id, deadline)?;
+        Ok(cells.map(|cells| *state = DecodedState::Cells(cells)).is_some())
     }
 
     /// Reads a whole key or a delta, to be merged into the local state.

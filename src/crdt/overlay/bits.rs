@@ -104,6 +104,15 @@ impl OverlayCells for Bitmap {
         !value && *other
     }
 
+    fn to_byte(value: &bool) -> Option<u8> {
+        Some(u8::from(*value))
+    }
+
+    fn of_byte(byte: u8) -> bool {
+        byte != 0
+    }
+
+    #[inline]
     fn put(&mut self, position: u64, &bit: &bool) {
         let position = position as u32;
         if self.plane(bit).get(position) {

@@ -21,6 +21,7 @@ impl Contests<'_> {
             DecodedState::Key(_) => true,
             DecodedState::Count(_)
             | DecodedState::Deletion(_)
+            | DecodedState::Cells(_)
             | DecodedState::FieldCount(..)
             | DecodedState::Patch(_) => false,
         };

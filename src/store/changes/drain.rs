@@ -406,6 +406,9 @@ impl Entry {
                 return sink(&self.name, &Delta::Count(&count));
             }
         }
+        if let Some(cells) = stable.is_empty().then(|| self.take_cells(me)).flatten() {
+            return sink(&self.name, &Delta::Cells(&cells));
+        }
         let mut state = self.take_delta(me);
         state.drop_old_offers(since.ms());
         if is_partial {

@@ -92,12 +92,13 @@ impl Entry {
             )
     }
 
-    /// Returns whether the state is a list or a stream, which takes [`Entry::load_parts`] and
-    /// [`Entry::load_seen`] as further steps.
+    /// Returns whether the state is a list, a stream or a whole key in a box, which takes
+    /// [`Entry::load_parts`] and [`Entry::load_seen`] as further steps.
     pub(crate) fn load_second_step(&self) -> bool {
         let is_queue = matches!(*self.state, State::List(_) | State::Stream(_));
         if self.state.load_box() {
             self.load_state();
+            return is_queue || !self.is_compact();
         } else if !is_queue {
             self.load_parts();
         }
@@ -114,11 +115,12 @@ impl Entry {
         }
     }
 
-    /// Prefetches the contributions to a counter, or what a hash, list or stream points to, once
-    /// [`Entry::load_state`] has loaded the state.
+    /// Prefetches the contributions to a counter and its overlays, or what a hash, list or stream
+    /// points to, once [`Entry::load_state`] has loaded the state.
     pub(crate) fn load_parts(&self) {
         if let Some(newest) = self.key().and_then(Key::newest) {
             newest.counter().cells().for_each(|(_, cell)| prefetch(cell));
+            newest.counter().load_overlays();
         } else if let State::Hash(fields) = &*self.state {
             fields.load_context();
         } else if let State::List(list) = &*self.state {

@@ -12,6 +12,7 @@
 //!
 //! All but these last two are *compact* forms. `smallest_form` chooses the form, and `whole_key`
 //! converts between a form and the whole state. `merge_in_place` merges without that conversion.
+//! `overlaid` changes the bits and registers of a whole key in place.
 //! `superseded` holds expired generations apart from the state.
 //!
 //! An entry takes 48 bytes: 24 for the name (up to 23 bytes in place), 16 for the state, 4 for its
@@ -60,6 +61,7 @@ mod later_window;
 mod long_list;
 mod merge_in_place;
 mod merged_count;
+mod overlaid;
 mod own_count;
 mod packed_number;
 mod rising_counter;

@@ -72,8 +72,9 @@ impl Keyspace {
         }
         let Some(entry) = shard.at_mut(position) else { return };
         // The fingerprint of such an entry does not depend on the time until the entry expires.
-        let is_live =
-            entry.flags.has(VISIBLE) && entry.is_compact() && entry.expires_at_ms() > now_ms;
+        let is_simple = entry.is_compact()
+            || matches!(&*entry.state, State::Whole(it) if it.key.only_string().is_some());
+        let is_live = entry.flags.has(VISIBLE) && is_simple && entry.expires_at_ms() > now_ms;
         if is_live && entry.flags.has(STALE) {
             return;
         }
