@@ -20,6 +20,11 @@ impl<T> Default for ReplicaMap<T> {
 }
 
 impl<T> ReplicaMap<T> {
+    #[inline]
+    pub(crate) fn of_one(entry: (Replica, T)) -> ReplicaMap<T> {
+        ReplicaMap { entries: vec![entry] }
+    }
+
     /// Prefetches the entries.
     #[inline]
     pub(crate) fn load(&self) {

@@ -68,9 +68,9 @@ impl Mergeable for Score {
             _ => {}
         }
         self.change(|mine| {
-            for (replica, theirs) in other.each_share() {
-                mine.get_or_insert_with(replica, || theirs).merge(&theirs);
-            }
+            mine.reserve(other.cell_count().saturating_sub(mine.len()));
+            other
+                .for_each_share(|by, theirs| mine.get_or_insert_with(by, || *theirs).merge(theirs));
             if mine.has_folds() {
                 retired::reset_void_proposals(mine);
             }
@@ -86,7 +86,9 @@ impl Mergeable for Score {
     }
 
     fn max_stamp(&self) -> Stamp {
-        self.each_share().map(|(_, share)| share.max_stamp()).max().unwrap_or_default()
+        let mut latest = Stamp::NEVER;
+        self.for_each_share(|_, share| latest = latest.max(share.max_stamp()));
+        latest
     }
 
     fn keep_writes_of(&mut self, is_kept: &dyn Fn(Replica) -> bool) {
@@ -97,6 +99,7 @@ impl Mergeable for Score {
 impl Counting for Score {
     const COUNTS: bool = true;
 
+    #[inline]
     fn has_value(&self) -> bool {
         match &self.0 {
             ScoreForm::Written { .. } | ScoreForm::Counted { .. } => true,
@@ -124,6 +127,7 @@ impl Counting for Score {
         self.digest_of(0, |share| share.has_tombstones().then(|| share.tombstone())).max(1)
     }
 
+    #[inline]
     fn reset_mark(&self) -> u64 {
         let ScoreForm::Shared(shares) = &self.0 else { return 0 };
         let reset = shares.iter().filter(|(_, share)| share.has_tombstones());
