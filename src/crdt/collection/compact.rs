@@ -167,12 +167,18 @@ impl<V: Value> Compact<V> {
         in_place.unwrap_or_else(|| self.full_mut().remove(name, tombstones))
     }
 
-    /// Removes a member on a node without peers. Streams, and packed collections that have no
-    /// tombstones yet, keep none there. So the result says what the log has to record.
+    /// Removes a member on a node without peers. Streams, maps without deadlines and most packed
+    /// collections keep no tombstone there, so the result says what the log has to record.
     pub fn remove_logged(&mut self, name: &[u8], tombstones: Tombstones) -> MemberRemoval {
         match self {
             Compact::Packed(packed) if !packed.has_resets() => packed.remove_logged(name),
-            Compact::Full(full) if V::LOGS_REMOVALS => {
+            // A replay may find a member expired, and would then keep its tombstone.
+            Compact::Full(full)
+                if V::LOGS_REMOVALS || V::IS_MAP && full.next_expiry_ms().is_none() =>
+            {
+                if V::IS_MAP {
+                    full.track(tombstones);
+                }
                 let location = full.locate(name);
                 let removed = full.take_member(&location, name);
                 removed.map_or(MemberRemoval::Absent, |_| MemberRemoval::Logged)

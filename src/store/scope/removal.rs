@@ -11,6 +11,10 @@ use headcount_base::Name;
 use headcount_crdt::{Compact, Deadline, Kind, MemberRemoval, Tombstones, Value};
 use smallvec::SmallVec;
 
+/// The number of removals of one edit from which members leave tombstones. A drain takes those in
+/// short steps, and the names of removed members all at once.
+const LOGGED_MAX: usize = 64;
+
 /// The members that an edit has removed without tombstones, which the log has to record by name.
 #[derive(Debug, Default)]
 pub(crate) struct LoggedRemovals {
@@ -31,7 +35,7 @@ impl LoggedRemovals {
         name: &[u8],
         tombstones: Tombstones,
     ) -> bool {
-        if !self.is_allowed {
+        if !self.is_allowed || self.members.len() >= LOGGED_MAX && V::KIND != Kind::Stream {
             return members.remove(name, tombstones);
         }
         self.note(members.remove_logged(name, tombstones), name)
