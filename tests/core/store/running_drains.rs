@@ -99,6 +99,42 @@ fn the_log_gets_what_is_shorter_of_a_removal_and_the_rest() {
         keys.edit_list(key, Missing::Create, edit).expect("a list");
     };
     // Drains the keyspace and replays what the log gets; returns its length.
+    let drain = || {
+        let logged = replay(&keyspace, &replayed, key);
+        let texts = |of: &Keyspace| {
+            let keys = of.open(key, Mode::Shared, NOW_MS);
+            let list = keys.list(key).expect("a list");
+            list.map(|list| list.iter().map(<[u8]>::to_vec).collect::<Vec<_>>())
+        };
+        assert_eq!(texts(&replayed), texts(&keyspace));
+        logged
+    };
+    edit(&|list| (0..100u8).for_each(|at| list.push(End::Right, &[at; 10])));
+    let whole = drain();
+    for removals in [1, 3] {
+        edit(&|list| (0..removals).for_each(|_| _ = list.pop(End::Left)));
+        assert!(drain() < 100);
+    }
+    edit(&|list| (0..50).for_each(|_| _ = list.pop(End::Right)));
+    let rest = drain();
+    assert!((whole / 4..whole).contains(&rest), "{rest} of {whole}");
+    edit(&|list| (0..46).for_each(|_| _ = list.pop(End::Right)));
+    assert!(drain() < 100);
+    // The only element that the log has is removed, and two follow.
+    edit(&|list| list.push(End::Right, b"a"));
+    drain();
+    edit(&|list| [b"b", b"c"].into_iter().for_each(|text| list.push(End::Right, text)));
+    edit(&|list| _ = list.pop(End::Left));
+    drain();
+}
+
+/// The string takes the place of the set, which is freed later, and the log gets no tombstones.
+#[test]
+fn a_string_replaces_a_large_set_whatever_its_size() {
+    let me = Replica { node: 1, epoch: 1 };
+    let [keyspace, replayed] = [0, 1].map(|_| Keyspace::new(1, me, ChangeHistory::Logged, NOW_MS));
+    keyspace.note_unshared();
+    let key = KeyRef::new(0, b"key");
     let drain = || replay(&keyspace, &replayed, key);
     let expires_at_ms = NOW_MS + 5_000;
     for (deadline, left) in [
@@ -150,4 +186,20 @@ fn a_large_set_without_peers_keeps_tombstones_only_of_many_members_at_once() {
         assert_eq!(state.as_ref().map(|it| it.has_member_tombstones()), Some(is_many));
         assert_eq!(state, again);
     }
+}
+
+/// Drains a keyspace, and loads what its log gets into another one. Returns the length of that.
+fn replay(keyspace: &Keyspace, replayed: &Keyspace, key: KeyRef<'_>) -> usize {
+    let (mut log, mut deltas) = (Encoder::new(Stamp::at_ms(NOW_MS)), 0);
+    keyspace.drain_deltas(&mut |_, _, delta| {
+        log.delta(delta);
+        deltas += 1;
+    });
+    let log = log.finish();
+    let mut decoder = Decoder::new(&log).expect("a batch");
+    for _ in 0..deltas {
+        let delta = decoder.delta().expect("a delta");
+        assert!(!replayed.loader().load(&[LoadedState { key, delta }], NOW_MS));
+    }
+    log.len()
 }
