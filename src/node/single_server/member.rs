@@ -12,6 +12,8 @@ use tokio::sync::Notify;
 
 /// Size of the waiting messages, and of the waiting posts, at which no more are queued for a peer.
 const QUEUE_BYTES: usize = 16 << 20;
+/// From this size on, the queues are sent while a batch of commands still runs, and may fill them.
+const POSTPONED_BYTES: usize = 64 << 10;
 
 pub(super) struct Member {
     pub(super) node: NodeId,
@@ -131,7 +133,8 @@ impl Member {
             self.pairing.queued += 1;
             Receipts::expect_from(self);
         }
-        if !leave_to_batch() {
+        let is_short = self.posts.len() + self.pairing.messages.len() < POSTPONED_BYTES;
+        if !(is_short && leave_to_batch()) {
             self.send_soon();
         }
     }
