@@ -83,7 +83,7 @@ impl Connection<'_> {
     /// has become ready.
     async fn hold_replies_for(&self, awaited: impl Future<Output = ()>) -> bool {
         let shared = self.shared;
-        let cluster = shared.node.cluster.as_ref();
+        let cluster = shared.node.cluster.as_ref().filter(|_| !self.session.forwarding.has_popped);
         let held = cluster.and_then(|_| shared.io_buffers.borrow_mut().replies.hold_back());
         let Some(held) = held else { return false };
         let is_ready = tokio::select! {
