@@ -54,7 +54,7 @@ pub trait Members {
         0
     }
 
-    /// The bytes that a packed collection takes for what removals have left.
+    /// The bytes that a packed collection takes for its tombstones and its reset vector.
     fn packed_reset_bytes(&self) -> usize {
         0
     }

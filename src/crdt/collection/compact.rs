@@ -272,7 +272,7 @@ impl<V: Value> Members for Compact<V> {
     }
 
     fn packed_reset_bytes(&self) -> usize {
-        if let Compact::Packed(packed) = self { packed.resets().len() } else { 0 }
+        if let Compact::Packed(packed) = self { packed.reset_bytes() } else { 0 }
     }
 
     fn delete_in_place(&mut self, tombstones: Tombstones) -> Option<()> {

@@ -52,8 +52,13 @@ impl<V: Value> Packed<V> {
 
     /// The bytes of the section.
     #[inline]
-    pub(in crate::collection) fn resets(&self) -> &[u8] {
+    fn resets(&self) -> &[u8] {
         if self.has_resets() { &self.block[self.resets_at()..self.records_at()] } else { &[] }
+    }
+
+    /// The length of the reset vector and the tombstones.
+    pub(in crate::collection) fn reset_bytes(&self) -> usize {
+        self.resets().len().saturating_sub(VECTOR)
     }
 
     /// Reads a number at an offset in the section, if there is one.
