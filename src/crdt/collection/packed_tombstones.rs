@@ -8,6 +8,7 @@
 use super::dots::Dot;
 use super::layout::packed::{TOMBSTONES_MAX, TombstoneCounts};
 use super::layout::table::scan_position;
+use super::renewal::REPEATED_DOTS;
 use super::tombstone_block::TombstoneRecord;
 use super::tombstone_map::TombstoneMap;
 use super::{Collection, Member, Packed, Structured, Tombstone, Value};
@@ -177,6 +178,7 @@ impl<V: Value> Packed<V> {
     pub(super) fn may_hold_resets_of(full: &Collection<V>) -> bool {
         let with_resets = full.members.iter().filter(|member| member.has_packed_resets());
         let mut members = with_resets.map(|member| member.member());
+        let has_few_writers = full.members.header().replicas.len() <= 1 + REPEATED_DOTS;
         let mut tombstones = full.tombstones.values();
         V::IS_MAP
             && full.tracking.is_some()
@@ -184,7 +186,7 @@ impl<V: Value> Packed<V> {
             && full.tombstones.is_encoded()
             && full.tombstones.len() <= TOMBSTONES_MAX * 3 / 4
             && tombstones.next().is_none_or(|it| !it.member.has_live_dot())
-            && members.all(|member| member.has_short_deltas())
+            && (has_few_writers || members.all(|member| member.has_short_deltas()))
     }
 
     /// Takes over what removals have left in the full form of this map. Returns `None` if that does
