@@ -342,7 +342,9 @@ impl Restore {
     }
 
     fn read_replies(&mut self, sent: &SentKeys) -> Result<(), BackupError> {
-        let results = sent.read(&mut self.client)?;
+        let mut results = sent.read(&mut self.client)?;
+        // A refusal may end the restore, whose summary has to count the other keys of the batch.
+        results.of_keys.sort_by_key(|(_, result)| matches!(result, KeyResult::Refused(_)));
         self.filling.lacks_load |= results.lacks_load;
         for (RestoredKey { name, mode, payload }, result) in results.of_keys {
             match result {
