@@ -46,6 +46,12 @@ impl Counter {
         self.overlays.iter().for_each(|overlays| prefetch(&**overlays));
     }
 
+    /// Prefetches what the overlays point to, once [`Counter::load_overlays`] has run.
+    pub fn load_overlay_cells(&self) {
+        self.bits().into_iter().for_each(BitOverlay::load);
+        self.registers().into_iter().for_each(RegisterOverlay::load);
+    }
+
     /// Whether a replica of `node` has written live bits or registers.
     pub(crate) fn has_overlay_cells_of(&self, node: u32) -> bool {
         self.overlay_writers().any(|writer| writer.node == node)

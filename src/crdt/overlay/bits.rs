@@ -4,8 +4,8 @@ use super::plane::{CHUNK_BYTES, Chunk, NO_BITS, Plane};
 use super::{Later, OverlayCells};
 use crate::vector::combine;
 use crate::wire::{Decoder, Encoder};
-use headcount_base::Replica;
 use headcount_base::codec::Malformed;
+use headcount_base::{Replica, prefetch};
 use std::ops::Range;
 
 const CHUNK_BITS: u32 = CHUNK_BYTES as u32 * 8;
@@ -156,6 +156,12 @@ impl OverlayCells for Bitmap {
 
     fn is_empty(&self) -> bool {
         self.ones.is_empty() && self.zeros.is_empty()
+    }
+
+    fn load(&self) {
+        for plane in [&self.ones, &self.zeros] {
+            plane.chunk(0).and_then(|first| first.get(..self.len_bytes)).into_iter().for_each(prefetch);
+        }
     }
 
     fn digest(&self) -> u64 {

@@ -39,6 +39,8 @@ pub trait OverlayCells: Clone + Debug + Default + PartialEq + Eq {
     /// wins.
     fn join(&mut self, other: &Self, later: Option<Later>);
     fn is_empty(&self) -> bool;
+    /// Prefetches the cells, if they are few.
+    fn load(&self);
     /// The sum of the hashes of all cells, which is the same in every process.
     fn digest(&self) -> u64;
     fn heap_bytes(&self) -> usize;

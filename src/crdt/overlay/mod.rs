@@ -109,6 +109,12 @@ impl<C: OverlayCells> Overlay<C> {
         }
     }
 
+    /// Prefetches what a read or a write of one cell needs.
+    pub(crate) fn load(&self) {
+        self.visible.get().into_iter().for_each(C::load);
+        self.seen.load();
+    }
+
     /// Whether the overlay equals the default.
     fn is_unused(&self) -> bool {
         self.unstable.is_empty() && self.stamps().iter().all(|stamps| stamps.is_empty())

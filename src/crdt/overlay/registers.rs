@@ -10,8 +10,8 @@ use crate::hll::{RANK_LIMIT, REGISTERS, Registers};
 use crate::vector::vectorized;
 use crate::wire::{Decoder, Encoder};
 use either::{Left, Right};
-use headcount_base::Replica;
 use headcount_base::codec::Malformed;
+use headcount_base::{Replica, prefetch};
 use std::sync::Arc;
 
 /// The visible registers, and the sum of their hashes.
@@ -106,6 +106,12 @@ impl OverlayCells for RegisterRanks {
 
     fn is_empty(&self) -> bool {
         matches!(&self.registers, Registers::Listed(listed) if listed.is_empty())
+    }
+
+    fn load(&self) {
+        if let Registers::Listed(listed) = &self.registers {
+            prefetch(&listed[..]);
+        }
     }
 
     fn digest(&self) -> u64 {

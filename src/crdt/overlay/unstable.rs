@@ -105,7 +105,9 @@ impl<C: OverlayCells> UnstableCells<C> {
     /// Removes the cells that `stays` rejects, and frees their room unless it may soon be needed.
     pub(super) fn retain(&mut self, mut stays: impl FnMut(&UnstableCell<C::Value>) -> bool) {
         self.narrow.retain(|_, cell| stays(cell));
-        self.narrow.shrink_to(2 * self.narrow.len());
+        if 8 * self.narrow.len() <= self.narrow.capacity() {
+            self.narrow.shrink_to(2 * self.narrow.len());
+        }
         self.wide.retain(|_, cell| stays(cell));
         if self.wide.is_empty() {
             self.wide = BTreeMap::new();

@@ -11,7 +11,7 @@ const RESET: u8 = 1;
 /// The number of flags that are encoded together with a replica.
 const FLAG_BITS: u32 = 1;
 /// The minimum length of an encoded unstable cell: its position, its replica and its stamp.
-const UNSTABLE_BYTES_MIN: usize = 3;
+pub(super) const UNSTABLE_BYTES_MIN: usize = 3;
 
 impl<C: OverlayCells> Overlay<C> {
     /// Writes the four maps of stamps (`seen`, `stable`, `reset_vector`, `stable_reset`), and then

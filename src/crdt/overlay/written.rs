@@ -3,7 +3,7 @@
 //! It is taken, encoded, decoded and merged as a short list. Its bytes are those of the
 //! [`Overlay`] that it stands for.
 
-use super::wire::{decode_cell, encode_cell};
+use super::wire::{UNSTABLE_BYTES_MIN, decode_cell, encode_cell};
 use super::{Overlay, OverlayCells, UnstableCell};
 use crate::wire::{Decoder, Encoder};
 use crate::{GcCycle, Tombstones};
@@ -88,8 +88,9 @@ impl WrittenCells {
         if from.reader().array::<3>()? != NO_OTHER_STAMPS {
             return Ok(false);
         }
-        let mut position = 0;
-        for _ in 0..from.varint()? {
+        let (mut position, count) = (0, from.reader().count(UNSTABLE_BYTES_MIN)?);
+        self.cells.reserve(count);
+        for _ in 0..count {
             let (tag, is_live) = decode_cell::<C>(from, &mut position)?;
             if !is_live
                 || position >= C::WIDE_MIN
@@ -109,8 +110,9 @@ impl<C: OverlayCells> Overlay<C> {
         let mut reported = self.seen.tags().filter(|tag| me.reports(tag.replica));
         let latest = reported.next().filter(|tag| !self.reset_vector.includes(*tag))?;
         reported.next().is_none().then_some(())?;
-        let mut written = WrittenCells { latest, cells: SmallVec::new() };
-        for key in self.unsent_changes.only_keys()? {
+        let keys = self.unsent_changes.only_keys()?;
+        let mut written = WrittenCells { latest, cells: SmallVec::with_capacity(keys.len()) };
+        for key in keys {
             let cell = self.unstable.get(*key)?;
             // The cell of a peer may have replaced this node's.
             if me.reports(cell.tag.replica) {

@@ -105,12 +105,16 @@ impl Entry {
         is_queue
     }
 
-    /// Prefetches the causal context of a list or stream, once [`Entry::load_parts`] has run.
+    /// Prefetches the causal context of a list or stream, or the overlay cells of a string, once
+    /// [`Entry::load_parts`] has run.
     #[inline]
     pub(crate) fn load_seen(&self) {
         match &*self.state {
             State::List(list) => list.load_seen(),
             State::Stream(stream) => stream.load_seen(),
+            State::Whole(whole) => {
+                whole.key.only_string().into_iter().for_each(|it| it.counter().load_overlay_cells());
+            }
             _ => {}
         }
     }
