@@ -44,10 +44,10 @@ impl Bitmap {
         }
     }
 
-    /// What these bits make of a range of bytes that are 0, if that is stored in one piece.
-    pub(crate) fn over_zeros(&self, range: Range<usize>) -> Option<&[u8]> {
-        let len = range.len();
-        self.ones.sections(range).next().map(|(_, ones)| ones).filter(|ones| ones.len() == len)
+    /// What these bits make of a range of bytes that are 0: the sections that may have a 1, each
+    /// with its offset from the range's start.
+    pub(crate) fn over_zeros(&self, range: Range<usize>) -> impl Iterator<Item = (usize, &[u8])> {
+        self.ones.sections(range)
     }
 
     /// Whether a range of bytes may have written bits.
@@ -160,7 +160,11 @@ impl OverlayCells for Bitmap {
 
     fn load(&self) {
         for plane in [&self.ones, &self.zeros] {
-            plane.chunk(0).and_then(|first| first.get(..self.len_bytes)).into_iter().for_each(prefetch);
+            plane
+                .chunk(0)
+                .and_then(|first| first.get(..self.len_bytes))
+                .into_iter()
+                .for_each(prefetch);
         }
     }
 

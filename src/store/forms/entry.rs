@@ -113,7 +113,11 @@ impl Entry {
             State::List(list) => list.load_seen(),
             State::Stream(stream) => stream.load_seen(),
             State::Whole(whole) => {
-                whole.key.only_string().into_iter().for_each(|it| it.counter().load_overlay_cells());
+                whole
+                    .key
+                    .only_string()
+                    .into_iter()
+                    .for_each(|it| it.counter().load_overlay_cells());
             }
             _ => {}
         }

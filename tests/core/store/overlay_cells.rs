@@ -152,3 +152,26 @@ fn further_bits_and_registers_are_read_without_making_keys_of_them() {
         assert!(matches!(decoded(&deltas[0]), DecodedState::Cells(_)), "{change:?}");
     }
 }
+
+proptest! {
+    #[test]
+    fn the_pieces_of_a_range_make_up_that_part_of_the_string(
+        base_len in prop::sample::select(vec![0, 700, 40_000]),
+        bits in prop::collection::vec((0..900_000_u32, any::<bool>()), 1..300),
+        ends in any::<[prop::sample::Index; 2]>(),
+    ) {
+        let write = |ms| Write::new(ms, Tag::new(Stamp::at_ms(ms), replica(0)), Tombstones::KEEP);
+        let mut key = Key::default();
+        key.set_string(&write(1), &vec![0x5a; base_len], Deadline::Clear);
+        key.put_bits(&write(2), bits);
+        let string = key.string(2).expect("a string").into_bytes();
+        let [one, other] = ends.map(|end| end.index(string.len() + 1));
+        let (range, mut read) = (one.min(other)..one.max(other), Vec::new());
+        key.layered(2).expect("bits").read_pieces(range.clone(), |at, piece| {
+            assert!(at == range.start + read.len() && !piece.is_empty());
+            read.extend_from_slice(piece);
+            std::ops::ControlFlow::Continue(())
+        });
+        prop_assert!(read == string[range]);
+    }
+}
