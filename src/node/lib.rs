@@ -59,7 +59,7 @@ pub use pubsub::Space;
 pub(crate) use pubsub::{PubSub, Subscriptions};
 pub(crate) use scripts::ScriptKind;
 pub use scripts::{NotKilled, Scripts};
-pub use single_server::{MessageBatch, Receipts, SingleServerView};
+pub use single_server::{Receipts, SingleServerView};
 pub(crate) use stats::Stats;
 pub use stats::ThreadStats;
 pub(crate) use stats::hot_keys::HotKeys;

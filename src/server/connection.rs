@@ -360,14 +360,13 @@ impl Connection<'_> {
         let activity = &self.session.client.activity;
         activity.last_interaction_ms.store(now_ms, Relaxed);
         let mut batch = Batch::new(&shared.node, &shared.thread_stats, &mut config, now_ms);
-        let (before, messages) = (requests.len(), shared.node.single_server.begin_batch());
+        let before = requests.len();
         let mut stop = self.execute_batch(&mut batch, input, requests, replies);
         if matches!(self.session.after, After::AwaitLinearizable(_)) {
             stop = Some(Stop::After);
         }
         batch.finish();
         shared.node.tracking.broadcast();
-        drop(messages);
         if !self.session.drains.has_used_role.take()
             && shared.node.single_server.expects_receipts()
             && replies.plan.has_only_counts()

@@ -1,6 +1,5 @@
 //! One peer: the queue of messages to it, and what it has said in the current pairing.
 
-use super::batching::leave_to_batch;
 use super::missed::Undelivered;
 use super::primaries::Placement;
 use super::receipts::Receipts;
@@ -12,8 +11,6 @@ use tokio::sync::Notify;
 
 /// Size of the waiting messages, and of the waiting posts, at which no more are queued for a peer.
 const QUEUE_BYTES: usize = 16 << 20;
-/// From this size on, the queues are sent while a batch of commands still runs, and may fill them.
-const POSTPONED_BYTES: usize = 64 << 10;
 
 pub(super) struct Member {
     pub(super) node: NodeId,
@@ -133,22 +130,12 @@ impl Member {
             self.pairing.queued += 1;
             Receipts::expect_from(self);
         }
-        let is_short = self.posts.len() + self.pairing.messages.len() < POSTPONED_BYTES;
-        if !(is_short && leave_to_batch()) {
-            self.send_soon();
-        }
-    }
-
-    pub(super) fn has_queued(&self) -> bool {
-        !self.pairing.messages.is_empty() || !self.posts.is_empty()
+        self.send_soon();
     }
 
     pub(super) fn send_soon(&mut self) {
-        self.make_due().inspect(|wake| wake.notify_one());
-    }
-
-    /// Makes a packet due. Returns what the caller has to notify, unless one was due already.
-    pub(super) fn make_due(&mut self) -> Option<Arc<Notify>> {
-        (!std::mem::replace(&mut self.is_due, true)).then(|| self.wake.clone())
+        if !std::mem::replace(&mut self.is_due, true) {
+            self.wake.notify_one();
+        }
     }
 }

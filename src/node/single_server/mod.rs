@@ -27,7 +27,6 @@
 //! so a thread that holds keys may take both.
 
 mod announcing;
-mod batching;
 mod client_ids;
 mod gaps;
 mod member;
@@ -37,7 +36,6 @@ mod primaries;
 mod receipts;
 mod subscribers;
 
-pub use batching::MessageBatch;
 pub use receipts::Receipts;
 
 use client_ids::ClientIds;
