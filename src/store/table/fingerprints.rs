@@ -168,7 +168,9 @@ impl Entry {
     /// The fingerprint of a counter. An expired one counts until it is reclaimed.
     #[inline(never)]
     fn derived(&self, me: Replica) -> u64 {
-        self.to_key(me).fingerprint(&self.name, 0)
+        let of_key = || self.to_key(me).fingerprint(&self.name, 0);
+        let Some(count) = self.count(me).filter(|_| !self.is_past(0)) else { return of_key() };
+        count.fingerprint(&self.name)
     }
 
     /// The fingerprint of the live state, computed without copying collections.
@@ -177,6 +179,9 @@ impl Entry {
             || matches!(*self.state, State::Deleted(_) | State::DeletedString(_))
         {
             return 0;
+        }
+        if self.is_count() {
+            return self.derived(me);
         }
         let ends = self.deadline(me);
         if let Some(members) = self.state.members() {
