@@ -28,6 +28,11 @@ impl CommandSet {
         common.map(|word| word.count_ones() as usize).sum()
     }
 
+    /// Whether both sets have the same commands, however many words each stores.
+    pub(crate) fn has_same(&self, other: &CommandSet) -> bool {
+        (0..=self.words.len().max(other.words.len())).all(|at| self.word(at) == other.word(at))
+    }
+
     pub(crate) fn put(&mut self, command: usize, is_member: bool) {
         let at = command / 64;
         if at >= self.words.len() {

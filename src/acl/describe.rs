@@ -117,14 +117,12 @@ impl Selector {
         catalog: &Catalog,
         words: &mut Vec<Vec<u8>>,
     ) {
+        if said.commands.has_same(&self.commands) && self.first_args.is_empty() {
+            return;
+        }
         for command in catalog.commands() {
-            let is_in = self.commands.contains(command);
-            let is_said = said.commands.contains(command) == is_in;
-            if is_said && self.first_args.is_empty() {
-                continue;
-            }
-            let name = catalog.name(command);
-            if !is_said {
+            let (is_in, name) = (self.commands.contains(command), catalog.name(command));
+            if said.commands.contains(command) != is_in {
                 let sign = if is_in { '+' } else { '-' };
                 words.push(format!("{sign}{name}").into_bytes());
                 said.put(command, is_in, catalog);
