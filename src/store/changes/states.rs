@@ -104,9 +104,9 @@ impl ScopeStates<'_, '_> {
         })
     }
 
-    /// Passes what [`ScopeStates::replicated`] returns to `sink`, without copying it. Returns `None`
-    /// unless the key is small, and all of its changes have been drained. The scope holds the key
-    /// exclusively.
+    /// Passes what [`ScopeStates::replicated`] returns to `sink`, without copying it. Returns
+    /// `None` unless the key is small, and all of its changes have been drained. The scope holds
+    /// the key exclusively.
     pub fn with_drained<R>(self, key: KeyRef<'_>, sink: impl FnOnce(&Delta<'_>) -> R) -> Option<R> {
         let me = self.keys.keyspace.me();
         self.keys.with_shard(self.keys.keyspace.lock_of(key), |shard| {
