@@ -17,7 +17,7 @@
 //!
 //! An entry takes 48 bytes: 24 for the name (up to 23 bytes in place), 16 for the state, 4 for its
 //! usage, and 4 for flags and the writer. A node with peers also keeps a fingerprint of 8 bytes,
-//! except for most counters. On the heap, a form takes these bytes:
+//! except for the counters of a large database. On the heap, a form takes these bytes:
 //!
 //! | state | bytes |
 //! |---|---|

@@ -4,11 +4,11 @@
 //! and it is computed when a round reads it. A stale fingerprint is never 0, and its key was live
 //! when it was marked. So even stale digests tell which hash slots have keys.
 //!
-//! The fingerprint of a counter would take a ninth of its memory, so it is usually not stored.
-//! While it is stale, the digests have a placeholder for it. Otherwise it is *derived*: a round
-//! computes it again when it needs it, and so does the first change after a round, which has to
-//! take it out of the digests. A dirty counter changes without notice, so its fingerprint is never
-//! derived.
+//! The fingerprint of a counter would take a ninth of its memory, so a large database does not
+//! store it. While it is stale, the digests have a placeholder for it. Otherwise it is *derived*: a
+//! round computes it again when it needs it, and so does the first change after a round, which has
+//! to take it out of the digests. A dirty counter changes without notice, so its fingerprint is
+//! never derived.
 
 use super::fingerprint_table::Held;
 use super::keyspace::{Keyspace, db_of};
@@ -24,6 +24,14 @@ const AT_ONCE: usize = 1024;
 
 /// The highest number of members that are read for the fingerprint of one collection.
 const READ_MAX: usize = 128;
+
+/// Whether a counter at this position goes without a stored fingerprint. Those at the first 128
+/// positions of all shards take only a megabyte, so a small database keeps them and saves the time.
+/// Tests have few keys, and have to see derived fingerprints too.
+#[inline]
+fn saves_memory_at(position: usize) -> bool {
+    cfg!(debug_assertions) || position >= 128
+}
 
 impl Shard {
     /// The fingerprint of the entry at a position. One that is not stored is computed.
@@ -79,7 +87,7 @@ impl Keyspace {
             return;
         }
         entry.flags.put(STALE, true);
-        if is_live && entry.is_count() {
+        if is_live && entry.is_count() && saves_memory_at(position) {
             self.hold_fingerprint(db, shard, position, Held::Placeholder);
         } else if !(is_live && shard.fingerprints.mark_stale(position)) {
             self.refresh_fingerprint(db, shard, position, now_ms);
@@ -148,7 +156,8 @@ impl Keyspace {
                 done += 1 + members.map_or(0, |members| members.len().min(READ_MAX));
                 // An expired key counts until it is reclaimed, which computes its fingerprint.
                 self.refresh_fingerprint(db_of(lock), &mut shard, position, 0);
-                if shard.at(position).is_some_and(|it| it.is_count() && !it.flags.has(DIRTY)) {
+                let entry = shard.at(position).filter(|_| saves_memory_at(position));
+                if entry.is_some_and(|it| it.is_count() && !it.flags.has(DIRTY)) {
                     shard.fingerprints.derive(position, self.me());
                 }
             }
