@@ -27,10 +27,10 @@ const READ_MAX: usize = 128;
 
 /// Whether a counter at this position goes without a stored fingerprint. Those at the first 128
 /// positions of all shards take only a megabyte, so a small database keeps them and saves the time.
-/// Tests have few keys, and have to see derived fingerprints too.
+/// Tests have few keys, and have to see both kinds side by side.
 #[inline]
 fn saves_memory_at(position: usize) -> bool {
-    cfg!(debug_assertions) || position >= 128
+    position >= 128 || cfg!(debug_assertions) && position.is_multiple_of(2)
 }
 
 impl Shard {
