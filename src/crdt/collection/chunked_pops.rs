@@ -19,6 +19,9 @@ const WRITERS_MAX: usize = 32;
 /// Up to this many tombstones are checked whenever the reset vector rises.
 const SWEPT_MAX: usize = 16;
 
+/// More tombstones than this are left to garbage collection, unless the list is hardly longer.
+const SWEPT_RARELY_MAX: usize = 1_024;
+
 impl<V: Value<Series = ChunkedSeries<V>> + AsRef<[u8]>> Collection<V> {
     /// Removes those of the elements at `indexes` that need no tombstone, and returns their number.
     /// The others then begin at the first of the indexes.
@@ -63,7 +66,8 @@ impl<V: Value> Collection<V> {
     fn sweep_tombstones(&mut self, gc_cycle: GcCycle) {
         let count = self.tombstones.len();
         let left = self.tracking.as_ref().map_or(0, |it| it.unbounded.min(count));
-        let is_due = count > 0 && (count <= SWEPT_MAX || count >= 2 * left);
+        let is_worth_it = count <= SWEPT_RARELY_MAX || count >= self.len() / 2;
+        let is_due = count > 0 && (count <= SWEPT_MAX || is_worth_it && count >= 2 * left);
         if is_due {
             self.apply_reset_vector(gc_cycle);
         }
@@ -144,6 +148,19 @@ mod tests {
                 assert_eq!((popping.known_len(), general.known_len()), (300, 900));
             }
         }
+    }
+
+    #[test]
+    fn a_pop_leaves_a_tombstone_rather_than_search_a_long_list() {
+        let mut node = Twins::default();
+        node.add(write(1, 1), Ok(End::Right), 1);
+        (2..=100).for_each(|at_ms| node.add(write(at_ms, 0), Ok(End::Right), 10));
+        assert!(node.popping.remove(&node.popping.position(0).unwrap(), Tombstones::KEEP));
+        // Only a search of all elements would show that this writer has no other.
+        node.add(write(101, 1), Ok(End::Left), 1);
+        assert_eq!(node.popping.remove_oldest(0..1, &write(102, 0)), 0);
+        // The later element does not keep the oldest ones from going.
+        assert_eq!(node.popping.remove_oldest(0..11, &write(103, 0)), 10);
     }
 
     proptest! {

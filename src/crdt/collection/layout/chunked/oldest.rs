@@ -14,6 +14,12 @@ use std::ops::{Range, RangeInclusive};
 /// So many covered members are read although they are most of their sequence.
 const READ_MAX: usize = 256;
 
+/// A search for older members gives up after this many chunks besides those of the members to
+/// remove. A queue needs one or two.
+const OTHER_CHUNKS_MAX: usize = 6;
+/// The number of members next to those to remove whose stamps narrow that search.
+const NEIGHBOURS: usize = 8;
+
 type Windows = SmallVec<RangeInclusive<Stamp>, 4>;
 
 /// All members of a sequence up to a stamp of each of some writers.
@@ -40,7 +46,8 @@ impl OldestMembers {
 
 impl<V: Value> ChunkedSeries<V> {
     /// Finds the members at `indexes` that `may_go`, and whose writers have no other members that
-    /// are as old. `may_go` must accept all earlier tags of a writer if it accepts one.
+    /// are as old. `may_go` must accept all earlier tags of a writer if it accepts one. The search
+    /// reads few other members, and so may miss some.
     pub(in crate::collection) fn oldest_among(
         &mut self,
         indexes: Range<usize>,
@@ -48,6 +55,9 @@ impl<V: Value> ChunkedSeries<V> {
     ) -> OldestMembers {
         let mut oldest = OldestMembers::default();
         let Some(tags) = self.all.tags(indexes.clone()) else { return oldest };
+        // A member that was inserted among older ones would widen the search for all others.
+        let limit = (tags.len() > 1).then(|| self.all.earliest_near(&indexes)).flatten();
+        let may_go = |tag: Tag| may_go(tag) && limit.is_none_or(|limit| tag.stamp <= limit);
         // The first and the last tag of each writer.
         let mut spans = SmallVec::<(Tag, Tag), 4>::new();
         for tag in tags.iter().copied().filter(|tag| may_go(*tag)) {
@@ -57,7 +67,12 @@ impl<V: Value> ChunkedSeries<V> {
             }
         }
         let windows = self.windows(spans.iter().map(|(_, last)| *last));
+        let mut others = 0;
         for (start, chunk) in self.all.chunks_within(&windows) {
+            others += usize::from(start >= indexes.end || start + chunk.len() <= indexes.start);
+            if others > OTHER_CHUNKS_MAX {
+                return oldest;
+            }
             chunk.for_each_tag(|at, tag| {
                 let span = spans.iter_mut().find(|(first, _)| first.replica == tag.replica);
                 if let Some((_, last)) = span.filter(|_| !indexes.contains(&(start + at))) {
@@ -148,6 +163,15 @@ impl<V: Value> Chunked<V> {
         let chunks =
             runs.flat_map(|(start, run)| with_starts(run.chunks.iter_mut(), start, |it| it.len()));
         chunks.filter(move |(_, chunk)| overlaps(chunk.earliest, chunk.latest))
+    }
+
+    /// The earliest stamp of some members after these indexes, or before them at the end.
+    fn earliest_near(&self, indexes: &Range<usize>) -> Option<Stamp> {
+        let near = match indexes.end < self.len {
+            true => indexes.end..self.len.min(indexes.end + NEIGHBOURS),
+            false => indexes.start.saturating_sub(NEIGHBOURS)..indexes.start,
+        };
+        self.tags(near)?.iter().map(|tag| tag.stamp).min()
     }
 
     /// The tags of the members at these indexes; `None` if one of them is unpacked.
