@@ -171,7 +171,8 @@ pub trait Members {
         false
     }
 
-    /// Drops a live member without leaving a tombstone, to replay a removal from the log.
+    /// Drops a member without leaving a tombstone, to replay a removal from the log. If the member
+    /// has expired by the time of the replay, its tombstone is dropped: that still has its value.
     fn drop_member(&mut self, name: &[u8]);
     /// Makes the next delta the whole collection, because no peer has received any of it.
     fn mark_all_unsent(&mut self, tombstones: Tombstones);

@@ -172,7 +172,7 @@ impl<V: Value> Compact<V> {
     pub fn remove_logged(&mut self, name: &[u8], tombstones: Tombstones) -> MemberRemoval {
         match self {
             Compact::Packed(packed) if !packed.has_resets() => packed.remove_logged(name),
-            // A replay may find a member expired, and would then keep its tombstone.
+            // A map with deadlines has tombstones in any case, so little would be saved.
             Compact::Full(full)
                 if V::LOGS_REMOVALS || V::IS_MAP && full.next_expiry_ms().is_none() =>
             {

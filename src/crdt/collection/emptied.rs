@@ -71,8 +71,7 @@ impl<V: Value> Emptied<V> {
         self.decode().expect("the bytes are those that `Emptied::encoding` has written")
     }
 
-    /// Decodes the collection, applies `edit`, which may only change its bookkeeping, and encodes
-    /// it again.
+    /// Decodes the collection, applies `edit`, which must not add a member, and encodes it again.
     fn edit<R>(&mut self, edit: impl FnOnce(&mut Collection<V>) -> R) -> R {
         let mut full = self.to_collection();
         let result = edit(&mut full);
@@ -124,8 +123,9 @@ impl<V: Value> Members for Emptied<V> {
         Box::new(self.to_collection()).into()
     }
 
-    /// Does nothing, because only live members are dropped.
-    fn drop_member(&mut self, _name: &[u8]) {}
+    fn drop_member(&mut self, name: &[u8]) {
+        self.edit(|full| full.drop_member(name));
+    }
 
     fn mark_all_unsent(&mut self, tombstones: Tombstones) {
         self.edit(|full| full.mark_all_unsent(tombstones));

@@ -100,6 +100,7 @@ impl<V: Value> Members for Collection<V> {
 
     fn drop_member(&mut self, name: &[u8]) {
         self.take_member(&self.locate(name), name);
+        self.tombstones.remove(name);
     }
 
     fn mark_all_unsent(&mut self, tombstones: Tombstones) {

@@ -212,3 +212,27 @@ fn an_orderly_end_loses_nothing() {
     assert_eq!(all, ["\"2\"", "(integer) 2", "\"kept\""]);
     assert_ne!(durable.ask(&["TTL", "text"]), "(integer) -1");
 }
+
+/// The replay finds the field expired before it reads that the field was deleted.
+#[test]
+fn a_deleted_field_adds_nothing_to_a_later_count_once_its_deadline_has_passed() {
+    let mut server = DurableServer::new(&[]);
+    server.start();
+    let keys = [("alone", 0), ("small", 20), ("large", 300)];
+    for (key, others) in keys {
+        (0..others).for_each(|other| _ = server.ask(&["HSET", key, &name(other), "1"]));
+    }
+    for (key, _) in keys {
+        server.ask(&["HSET", key, "f", "10"]);
+        server.ask(&["HPEXPIRE", key, "1000", "FIELDS", "1", "f"]);
+        server.ask(&["HDEL", key, "f"]);
+        server.ask(&["HINCRBY", key, "f", "5"]);
+    }
+    server.signal(Signal::KILL);
+    std::thread::sleep(Duration::from_millis(1_100));
+    server.start();
+    for (key, _) in keys {
+        let count = server.connect().call(&["HINCRBY", key, "f", "0"]).expect("a reply");
+        assert_eq!(count, Reply::Integer(5), "{key}");
+    }
+}
