@@ -85,7 +85,7 @@ pub use limit::{HeldAmounts, Limit, LimitHolder};
 pub use list::{End, List, ListElement, ListWriter, LongList, Side};
 pub use list_view::ListView;
 pub use local_contribution::{LocalContribution, LocalFloat, LocalScore};
-pub use members::{FullMembers, Members};
+pub use members::{CollectedMembers, FullMembers, Members};
 pub(crate) use overlay::{BitOverlay, Overlays, Raised, RegisterOverlay};
 pub use overlay::{CellKind, Overlay};
 pub use plain::{Plain, PlainCell};

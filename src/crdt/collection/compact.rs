@@ -6,7 +6,9 @@ use super::{
     Collection, Index, MemberCursor, MemberDeadline, Merged, Packed, Series, Structured, Value,
 };
 use crate::wire::Encoder;
-use crate::{Collections, FullMembers, Kind, Members, MembersDelta, Tombstones, Write};
+use crate::{
+    CollectedMembers, Collections, Due, FullMembers, Kind, Members, MembersDelta, Tombstones, Write,
+};
 use headcount_base::{Replica, SlimBox, Stamp, Tag, prefetch};
 
 /// Dispatches a method that both forms have.
@@ -99,8 +101,8 @@ impl<V: Value> Compact<V> {
         }
     }
 
-    /// Writes members with their deadlines, with the same result as [`Compact::change`] for each. An
-    /// empty map is filled at once. `added` gets the name of each new member.
+    /// Writes members with their deadlines, with the same result as [`Compact::change`] for each.
+    /// An empty map is filled at once. `added` gets the name of each new member.
     pub fn change_all<'m, T>(
         &mut self,
         write: &Write,
@@ -273,6 +275,11 @@ impl<V: Value> Members for Compact<V> {
 
     fn packed_reset_bytes(&self) -> usize {
         if let Compact::Packed(packed) = self { packed.reset_bytes() } else { 0 }
+    }
+
+    fn collect_in_place(&mut self, due: Due, whole: bool, max: usize) -> Option<CollectedMembers> {
+        let Compact::Packed(packed) = self else { return None };
+        packed.collect(due, whole, max)
     }
 
     fn delete_in_place(&mut self, tombstones: Tombstones) -> Option<()> {

@@ -1,6 +1,6 @@
 //! Converts a map between its two forms without decoding its members.
 //!
-//! Garbage collection unpacks a small map on every node, and packs it again. A table takes over the
+//! Every operation on a whole key unpacks a small map and packs it again. A table takes over the
 //! header of the packed form, so both have the same records, which are copied.
 
 use super::layout::record::LONG;

@@ -36,6 +36,7 @@ mod member;
 mod members;
 mod merge;
 mod merging;
+mod packed_collect;
 mod packed_conversion;
 mod packed_counts;
 mod packed_deltas;

@@ -3,7 +3,7 @@
 //! In a cluster every removal leaves a tombstone on every node for a second or two. A small map
 //! keeps these in its block, encoded as in a [`TombstoneMap`]. It holds only tombstones whose dots
 //! are all plain removals. Those of expired members may need an amendment or a reset, which only
-//! the full form makes. Garbage collection, too, unpacks the map and packs it again.
+//! the full form makes.
 
 use super::dots::Dot;
 use super::layout::packed::{TOMBSTONES_MAX, TombstoneCounts};
@@ -12,8 +12,8 @@ use super::renewal::REPEATED_DOTS;
 use super::tombstone_block::TombstoneRecord;
 use super::tombstone_map::TombstoneMap;
 use super::{Collection, Member, Packed, Structured, Tombstone, Value};
-use crate::{GcCycle, ReplicaMap};
-use headcount_base::{Scratch, Stamp};
+use crate::{Due, GcCycle, ReplicaMap};
+use headcount_base::{Name, Scratch, Stamp};
 use std::ops::Range;
 
 /// The place of a tombstone among the encoded ones.
@@ -41,6 +41,17 @@ impl<V: Value> Packed<V> {
         found.map(|(at, (span, _))| FoundTombstone { span, is_unsent: at < counts.unsent })
     }
 
+    /// The tombstones that are due, with the names of their members.
+    pub(super) fn due_tombstones(&self, due: Due) -> Vec<(Name, FoundTombstone)> {
+        let unsent = self.tombstone_counts().unsent;
+        let all = TombstoneRecord::all_in(self.tombstone_bytes()).enumerate();
+        all.filter(|(_, (_, it))| due.includes(it.position, it.gc_cycle()))
+            .map(|(at, (span, it))| {
+                (Name::from_slice(it.name()), FoundTombstone { span, is_unsent: at < unsent })
+            })
+            .collect()
+    }
+
     pub(super) fn member_of(&self, found: &FoundTombstone) -> Member<V> {
         let record = TombstoneRecord::all_in(&self.tombstone_bytes()[found.span.clone()]).next();
         record.map(|(_, record)| self.removed_member(record)).unwrap_or_default()
@@ -54,11 +65,19 @@ impl<V: Value> Packed<V> {
 
     /// Drops several distinct tombstones.
     pub(super) fn drop_tombstones(&mut self, mut found: Vec<FoundTombstone>) {
-        if !found.is_empty() && found.len() == self.tombstone_counts().all {
-            return self.clear_tombstones();
+        if found.is_empty() {
+            return;
         }
         found.sort_unstable_by_key(|it| it.span.start);
-        found.iter().rev().for_each(|it| self.drop_tombstone(it));
+        let (all, mut counts) = (self.tombstone_bytes(), self.tombstone_counts());
+        let (mut kept, mut at) = (Scratch::new(), 0);
+        for FoundTombstone { span, is_unsent } in found {
+            kept.extend_from_slice(&all[at..span.start]);
+            counts.all -= 1;
+            counts.unsent -= usize::from(is_unsent);
+            at = span.end;
+        }
+        self.splice_tombstones(0..at, &kept, counts);
     }
 
     fn clear_tombstones(&mut self) {

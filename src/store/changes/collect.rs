@@ -136,6 +136,13 @@ impl TombstoneCollector<'_> {
                 step.dropped.push((key.db, name.clone(), Dropped::generation(id)));
                 continue;
             }
+            let is_usual = old.is_none() && !due.is_rest() && due.rest().is_none();
+            if is_usual
+                && !is_unlisted
+                && self.collect_in_place(&mut shard, key, (due, is_whole), step, now_ms)
+            {
+                continue;
+            }
             self.edit_garbage(&mut shard, key, now_ms, |_, state| {
                 let is_old = |id| old.is_some_and(|old| old.has_generation(key, id));
                 let tables = state.collect_tables(now_ms, due, |id| !is_old(id));
@@ -247,6 +254,30 @@ impl TombstoneCollector<'_> {
         self.keyspace.adopt_deadlines(shard, key, Adoption::Confirmed, now_ms);
     }
 
+    /// Drops the garbage of a visible key that holds only a packed collection. Returns false if
+    /// that needs the whole key.
+    fn collect_in_place(
+        self,
+        shard: &mut Shard,
+        key: KeyRef<'_>,
+        (due, is_whole): (Due, bool),
+        step: &mut CollectionStep,
+        now_ms: u64,
+    ) -> bool {
+        let edit = |entry: &mut Entry| {
+            (entry.is_lasting(now_ms) && !entry.has_superseded()).then_some(())?;
+            let (id, members) = (entry.id(), entry.state.members_mut()?);
+            let collected = members.collect_in_place(due, is_whole, step.budget)?;
+            step.budget -= collected.removed.len();
+            let dropped = Some(Dropped::members(id, members.kind(), collected));
+            let dropped = dropped.filter(|dropped| !dropped.is_empty());
+            step.dropped.extend(dropped.map(|it| (key.db, Name::from_slice(key.name), it)));
+            let is_unfinished = members.has_member_tombstones();
+            Some((Collected { is_unfinished, ..Collected::default() }, false))
+        };
+        self.edit_entry(shard, key, now_ms, edit).is_some()
+    }
+
     /// Lets `edit` drop garbage of a key, and removes the entry if nothing is left.
     fn edit_garbage(
         self,
@@ -255,17 +286,32 @@ impl TombstoneCollector<'_> {
         now_ms: u64,
         edit: impl FnOnce(&mut Entry, &mut Key) -> Collected,
     ) {
-        let Some(position) = shard.position(key.hash, key.name) else { return };
-        let Some(entry) = shard.at_mut(position) else { return };
+        self.edit_entry(shard, key, now_ms, |entry| {
+            let mut state = entry.take_key(self.keyspace.me());
+            let collected = edit(entry, &mut state);
+            entry.recall_newest(&mut state);
+            state.note_removed(now_ms);
+            let is_empty = state.generations().is_empty();
+            entry.set_key(state, self.keyspace.me(), now_ms);
+            entry.state.shrink_emptied();
+            Some((collected, is_empty))
+        });
+    }
+
+    /// As [`TombstoneCollector::edit_garbage`], for an `edit` of the entry itself, which also
+    /// returns whether nothing is left. If it returns `None`, so does this function.
+    fn edit_entry(
+        self,
+        shard: &mut Shard,
+        key: KeyRef<'_>,
+        now_ms: u64,
+        edit: impl FnOnce(&mut Entry) -> Option<(Collected, bool)>,
+    ) -> Option<()> {
+        let position = shard.position(key.hash, key.name)?;
+        let entry = shard.at_mut(position)?;
         let before = EntrySummary::of(entry);
-        let mut state = entry.take_key(self.keyspace.me());
-        let Collected { resets, waits, is_unfinished } = edit(entry, &mut state);
-        entry.recall_newest(&mut state);
-        state.note_removed(now_ms);
-        let is_empty = state.generations().is_empty();
+        let (Collected { resets, waits, is_unfinished }, is_empty) = edit(entry)?;
         let is_gone = is_empty && !entry.flags.has(DIRTY);
-        entry.set_key(state, self.keyspace.me(), now_ms);
-        entry.state.shrink_emptied();
         self.keyspace.update_flags(key.db, entry, now_ms);
         let after = EntrySummary::of(entry);
         let is_new = waits || after.tombstones != 0 && after.tombstones != before.tombstones;
@@ -287,6 +333,7 @@ impl TombstoneCollector<'_> {
         } else {
             self.keyspace.set_aside_superseded(key.db, shard, position);
         }
+        Some(())
     }
 
     /// `is_whole` means that the key's latest tombstone is confirmed, too.

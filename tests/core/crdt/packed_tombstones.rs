@@ -114,7 +114,21 @@ impl<V: Edited> Node<V> {
             other.collect(upto, true);
             assert_eq!(one, other);
             assert_eq!(one.has_tombstones(), one.has_member_tombstones());
+            [false, true].into_iter().for_each(|whole| self.compare_collection(upto, whole));
         }
+    }
+
+    fn compare_collection(&self, upto: GcCycle, whole: bool) {
+        let (mut compact, mut full) = (self.compact.clone(), self.full.clone());
+        let Some(collected) = compact.collect_in_place(upto.into(), whole, usize::MAX) else {
+            return;
+        };
+        full.collect(upto, whole);
+        assert_eq!(collected.removed.len(), self.full.known_len() - full.known_len());
+        assert_eq!(collected.has_resets, whole && self.compact.tombstones_hash() != 0);
+        assert_eq!(compact.tombstones_hash(), Members::tombstones_hash(&full));
+        V::compare(&compact, &full);
+        assert_eq!(*compact.into_full(), full);
     }
 }
 

@@ -7,7 +7,7 @@
 //! | 1–13 | the dot's stamp, relative to that of the collection |
 //! | 0–21 | the dot's [`Expiry`], relative to its stamp |
 //! | | further live dots in the same way |
-//! | 0 or more | with the flag [`HAS_RESETS`]: a length, then the index and stamp of each dead dot |
+//! | 0 or more | with [`HAS_RESETS`]: a length, then the index and stamp of each dead dot |
 //! | | the value ([`super::value`]) |
 //!
 //! A body that would begin with two zeros is *bare*: it has only its value. That means that the

@@ -1,4 +1,4 @@
-//! What removals have left in a packed map, until garbage collection packs it again.
+//! What removals have left in a packed map, until garbage collection has dropped it.
 //!
 //! The section lies between the header and the records, and only a tracked map has it.
 //!
@@ -168,6 +168,14 @@ impl<V: Value> Packed<V> {
             let at = self.resets_at();
             self.block[at + UNSENT] = 0;
         }
+    }
+
+    /// Removes a section that holds nothing, not even a creation stamp other than the base.
+    pub(in crate::collection) fn end_resets(&mut self) {
+        debug_assert!(self.resets().len() == VECTOR && self.reset_digest() == 0);
+        // The range is longer than the spare bytes of a block, so these are freed, too.
+        self.splice(self.resets_at()..self.records_at(), &[]);
+        self.lower_flags(RESETS);
     }
 
     /// The offset of the first tombstone in the section.
