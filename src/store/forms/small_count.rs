@@ -184,9 +184,16 @@ impl SmallCount {
         })
     }
 
+    /// The cells, ordered by replica. Only the first one can be out of that order.
+    #[inline]
     fn sorted_cells(&self, context: &FormContext) -> PlainCells {
-        let mut cells: PlainCells = self.cells(context).collect();
-        cells.sort_unstable_by_key(|(by, _)| *by);
+        let mut cells = PlainCells::new();
+        self.cells(context).for_each(|cell| cells.push(cell));
+        for at in 1..cells.len() {
+            if cells[at].0 < cells[at - 1].0 {
+                cells.swap(at, at - 1);
+            }
+        }
         cells
     }
 }
