@@ -171,7 +171,12 @@ impl MembershipView {
         match self.nodes.binary_search_by_key(&entry.node, |known| known.node) {
             Ok(at) if self.nodes[at] == entry => return false,
             Ok(at) => Arc::make_mut(&mut self.nodes)[at] = entry,
-            Err(at) => Arc::make_mut(&mut self.nodes).insert(at, entry),
+            Err(at) => {
+                // The list stays for ever and seldom grows, so it gets no spare room.
+                let nodes = Arc::make_mut(&mut self.nodes);
+                nodes.reserve_exact(1);
+                nodes.insert(at, entry);
+            }
         }
         self.rehash();
         true
