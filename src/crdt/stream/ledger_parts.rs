@@ -103,7 +103,7 @@ impl LedgerParts {
         if let Some(((tag, body), known)) = only.zip(self.only_write_mut(node)) {
             return known.rewrite(tag, body);
         }
-        self.remove(node);
+        self.take(node);
         let at = self.writes.partition_point(|known| known.node < node);
         // A part without a write, which only a faulty peer can send, is listed like the others.
         let none = member.value.writes().next().is_none().then_some((Tag::NEVER, &[][..]));
@@ -116,9 +116,22 @@ impl LedgerParts {
             self.whole.reserve_exact(1);
             self.whole.push((node, member));
         }
+        self.shrink();
     }
 
     pub(super) fn remove(&mut self, node: u32) {
+        self.take(node);
+        self.shrink();
+    }
+
+    /// Frees the room of the writes that a fold has removed.
+    fn shrink(&mut self) {
+        self.writes.shrink_to_fit();
+        self.whole.shrink_to_fit();
+    }
+
+    /// Removes a part, and keeps its room.
+    fn take(&mut self, node: u32) {
         let before = self.writes.len();
         self.writes.retain(|known| known.node != node);
         self.whole.retain(|(known, _)| *known != node);

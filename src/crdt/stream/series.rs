@@ -139,8 +139,6 @@ impl Series<StreamPart> for StreamSeries {
     fn drop_writers(&mut self, index: &mut StreamOrder, is_gone: &dyn Fn(Replica) -> bool) {
         index.drop_writers(is_gone);
         self.entries.drop_unused_writers();
-        // A copy has no spare capacity.
-        self.ledgers = self.ledgers.clone();
     }
 
     #[inline]
