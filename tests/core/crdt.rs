@@ -4,4 +4,3 @@ mod heartbeats;
 pub mod laws;
 mod long_lists;
 mod packed_collections;
-mod packed_tombstones;

@@ -148,12 +148,7 @@ impl Batch<'_, '_> {
     }
 
     /// Prefetches the keys of the next requests, up to two of each, unless that has been done.
-    pub(crate) fn load<'a>(
-        &self,
-        db: u16,
-        plan: &mut Plan,
-        requests: impl Iterator<Item = Args<'a>>,
-    ) {
+    fn load<'a>(&self, db: u16, plan: &mut Plan, requests: impl Iterator<Item = Args<'a>>) {
         if plan.next < plan.loaded {
             return;
         }

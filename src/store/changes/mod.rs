@@ -16,7 +16,6 @@ mod gc_cycles;
 mod large_collections;
 mod load;
 mod merge;
-mod merge_cells;
 mod merge_hooks;
 mod merge_key;
 mod old_names;

@@ -11,7 +11,6 @@ mod dropped_slots;
 mod eviction_pool;
 mod expiry;
 mod expiry_tree;
-mod fingerprint_table;
 mod fingerprints;
 mod gc_state;
 mod history;

@@ -3,7 +3,6 @@
 mod clock;
 mod moment;
 mod repeated;
-mod results;
 mod shared_folder;
 mod tokens;
 mod unseen;

@@ -44,9 +44,9 @@ enum ClientSelection {
 fn list(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let find = |id| call.node.clients.get(all_nodes::local_id(call, id));
     let listed = match parse(call.args)? {
-        ClientSelection::All => all_nodes::clients(call, None),
+        ClientSelection::All => all_nodes::clients(call),
         ClientSelection::Class(class) => {
-            let mut of_class = all_nodes::clients(call, None);
+            let mut of_class = all_nodes::clients(call);
             of_class.retain(|client| Class::of(client) == class);
             of_class
         }

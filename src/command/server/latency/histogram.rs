@@ -21,11 +21,10 @@ pub(crate) const HISTOGRAM: Command = Command {
 };
 
 fn histogram(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
-    let entries = wanted(call.args.from(2));
-    let commands = call.node.stats.some_commands(entries.iter().map(|entry| entry.index));
-    let measured: Vec<(&CommandEntry, &CommandTotals)> = entries
+    let commands = call.node.stats.commands();
+    let measured: Vec<(&CommandEntry, &CommandTotals)> = wanted(call.args.from(2))
         .into_iter()
-        .zip(&commands)
+        .filter_map(|entry| Some((entry, commands.get(entry.index)?)))
         .filter(|(_, totals)| totals.latencies.count() > 0)
         .collect();
     call.reply.map(measured.len());
