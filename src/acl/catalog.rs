@@ -1,5 +1,6 @@
 //! The commands and ACL categories that rules can name.
 
+use super::command_set::CommandSet;
 use hashbrown::HashMap;
 use std::ops::Range;
 
@@ -21,6 +22,15 @@ struct Listed {
 pub struct Category {
     pub name: &'static str,
     pub(crate) members: Vec<usize>,
+    /// The same commands as `members`.
+    pub(crate) set: CommandSet,
+}
+
+impl Category {
+    fn add(&mut self, command: usize) {
+        self.members.push(command);
+        self.set.put(command, true);
+    }
 }
 
 impl Catalog {
@@ -30,7 +40,8 @@ impl Catalog {
         categories: &[&'static str],
         commands: impl IntoIterator<Item = (String, Vec<&'static str>)>,
     ) -> Catalog {
-        let empty = |name: &&'static str| Category { name, members: Vec::new() };
+        let empty =
+            |name: &&'static str| Category { name, members: Vec::new(), set: CommandSet::NONE };
         let mut catalog = Catalog {
             commands: Vec::new(),
             numbers: HashMap::default(),
@@ -52,13 +63,13 @@ impl Catalog {
             catalog.commands.push(Listed { name, subcommands, is_subcommand });
             let belongs = |category: &&mut Category| of.contains(&category.name);
             let categories = catalog.categories.iter_mut().filter(belongs);
-            categories.for_each(|category| category.members.push(number));
+            categories.for_each(|category| category.add(number));
         }
         // A rule on a category without commands must be remembered, because a later version may add
         // some. A reserved number stands for these future commands.
         let next = catalog.commands.len()..;
         let empty = catalog.categories.iter_mut().filter(|category| category.members.is_empty());
-        empty.zip(next).for_each(|(category, number)| category.members.push(number));
+        empty.zip(next).for_each(|(category, number)| category.add(number));
         catalog
     }
 

@@ -15,9 +15,22 @@ impl CommandSet {
     pub(crate) const ALL: CommandSet = CommandSet { words: Vec::new(), contains_rest: true };
 
     pub(crate) fn contains(&self, command: usize) -> bool {
-        self.words
-            .get(command / 64)
-            .map_or(self.contains_rest, |word| word >> (command % 64) & 1 == 1)
+        self.word(command / 64) >> (command % 64) & 1 == 1
+    }
+
+    fn word(&self, at: usize) -> u64 {
+        self.words.get(at).copied().unwrap_or(if self.contains_rest { u64::MAX } else { 0 })
+    }
+
+    /// The number of commands that are also in `listed`, which has no commands of later versions.
+    pub(crate) fn count_common(&self, listed: &CommandSet) -> usize {
+        let common = listed.words.iter().enumerate().map(|(at, word)| word & self.word(at));
+        common.map(|word| word.count_ones() as usize).sum()
+    }
+
+    /// Whether both sets have the same commands, however many words each stores.
+    pub(crate) fn has_same(&self, other: &CommandSet) -> bool {
+        (0..=self.words.len().max(other.words.len())).all(|at| self.word(at) == other.word(at))
     }
 
     pub(crate) fn put(&mut self, command: usize, is_member: bool) {

@@ -117,6 +117,9 @@ impl Selector {
         catalog: &Catalog,
         words: &mut Vec<Vec<u8>>,
     ) {
+        if said.commands.has_same(&self.commands) && self.first_args.is_empty() {
+            return;
+        }
         for command in catalog.commands() {
             let (is_in, name) = (self.commands.contains(command), catalog.name(command));
             if said.commands.contains(command) != is_in {
@@ -136,7 +139,8 @@ impl Selector {
 fn best(categories: &[&Category], left: &CommandSet, adds: bool) -> Option<usize> {
     let mut best: Option<(usize, usize, usize)> = None;
     for (at, category) in categories.iter().enumerate() {
-        let same = category.members.iter().filter(|member| left.contains(**member) == adds).count();
+        let common = left.count_common(&category.set);
+        let same = if adds { common } else { category.members.len() - common };
         let different = category.members.len() - same;
         let is_better = best.is_none_or(|(_, most, least)| {
             different < least || (different == least && same > most)

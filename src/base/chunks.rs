@@ -4,25 +4,25 @@ use std::iter::Flatten;
 use std::ops::{Index, IndexMut};
 use std::{slice, vec};
 
-/// Number of entries in a chunk.
+/// The usual number of entries in a chunk.
 pub const CHUNK: usize = 128;
 /// The most entries by which a chunk grows. A database has a thousand lists with such spare room.
 const STEP_MAX: usize = 8;
 
 /// A list that grows without moving more than one chunk, and without much spare capacity. All
-/// chunks but the last are full.
+/// chunks but the last are full, with `LEN` entries.
 #[derive(Clone, Debug)]
-pub struct Chunks<T>(Vec<Vec<T>>);
+pub struct Chunks<T, const LEN: usize = CHUNK>(Vec<Vec<T>>);
 
-impl<T> Default for Chunks<T> {
+impl<T, const LEN: usize> Default for Chunks<T, LEN> {
     fn default() -> Self {
         Chunks(Vec::new())
     }
 }
 
-impl<T> Chunks<T> {
+impl<T, const LEN: usize> Chunks<T, LEN> {
     pub fn len(&self) -> usize {
-        self.0.last().map_or(0, |last| (self.0.len() - 1) * CHUNK + last.len())
+        self.0.last().map_or(0, |last| (self.0.len() - 1) * LEN + last.len())
     }
 
     pub fn is_empty(&self) -> bool {
@@ -44,22 +44,22 @@ impl<T> Chunks<T> {
     }
 
     pub fn get(&self, position: usize) -> Option<&T> {
-        self.0.get(position / CHUNK)?.get(position % CHUNK)
+        self.0.get(position / LEN)?.get(position % LEN)
     }
 
     pub fn get_mut(&mut self, position: usize) -> Option<&mut T> {
-        self.0.get_mut(position / CHUNK)?.get_mut(position % CHUNK)
+        self.0.get_mut(position / LEN)?.get_mut(position % LEN)
     }
 
     pub fn push(&mut self, entry: T) {
-        if self.0.last().is_none_or(|last| last.len() == CHUNK) {
+        if self.0.last().is_none_or(|last| last.len() == LEN) {
             self.0.push(Vec::new());
         }
         let len = self.len();
         if let Some(last) = self.0.last_mut() {
             if last.len() == last.capacity() {
                 // The allocator rounds sizes up, so it moves a long chunk only at some steps.
-                last.reserve_exact((len / 4).clamp(1, STEP_MAX).min(CHUNK - last.len()));
+                last.reserve_exact((len / 4).clamp(1, STEP_MAX).min(LEN - last.len()));
             }
             last.push(entry);
         }
@@ -86,25 +86,25 @@ impl<T> Chunks<T> {
     /// Heap bytes of the list, without what its entries hold.
     pub fn heap_bytes(&self) -> usize {
         let (full, last) = (self.0.len().saturating_sub(1), self.0.last().map_or(0, Vec::capacity));
-        (full * CHUNK + last) * size_of::<T>() + self.0.capacity() * size_of::<Vec<T>>()
+        (full * LEN + last) * size_of::<T>() + self.0.capacity() * size_of::<Vec<T>>()
     }
 }
 
-impl<T> Index<usize> for Chunks<T> {
+impl<T, const LEN: usize> Index<usize> for Chunks<T, LEN> {
     type Output = T;
 
     fn index(&self, position: usize) -> &T {
-        &self.0[position / CHUNK][position % CHUNK]
+        &self.0[position / LEN][position % LEN]
     }
 }
 
-impl<T> IndexMut<usize> for Chunks<T> {
+impl<T, const LEN: usize> IndexMut<usize> for Chunks<T, LEN> {
     fn index_mut(&mut self, position: usize) -> &mut T {
-        &mut self.0[position / CHUNK][position % CHUNK]
+        &mut self.0[position / LEN][position % LEN]
     }
 }
 
-impl<T> IntoIterator for Chunks<T> {
+impl<T, const LEN: usize> IntoIterator for Chunks<T, LEN> {
     type Item = T;
     type IntoIter = Flatten<vec::IntoIter<Vec<T>>>;
 
@@ -119,7 +119,7 @@ mod tests {
 
     #[test]
     fn a_list_has_room_for_few_more_entries() {
-        let mut list = Chunks::default();
+        let mut list = Chunks::<usize>::default();
         for len in 1..=3 * CHUNK {
             list.push(len);
             let capacity: usize = list.0.iter().map(Vec::capacity).sum();

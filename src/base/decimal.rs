@@ -193,7 +193,13 @@ impl fmt::Display for Decimal {
                 let magnitude = units.unsigned_abs();
                 let whole = magnitude / u128::from(ONE);
                 let fraction = (magnitude - whole * u128::from(ONE)) as u64;
-                write_parts(f, *units < 0, itoa::Buffer::new().format(whole), fraction)
+                match i64::try_from(whole) {
+                    Ok(whole) if fraction == 0 => {
+                        let integer = if *units < 0 { -whole } else { whole };
+                        f.write_str(itoa::Buffer::new().format(integer))
+                    }
+                    _ => write_parts(f, *units < 0, itoa::Buffer::new().format(whole), fraction),
+                }
             }
             Units::Large(units) => {
                 let (magnitude, is_negative) = (units.magnitude(), units.sign() == Sign::Minus);

@@ -16,11 +16,15 @@ pub trait Named {
     fn name(&self) -> &[u8];
 }
 
+/// A chunk of the store's entries takes 3 kB, and 21 of them fill a page of the allocator. Chunks
+/// of twice that size would leave a sixteenth of each page unused, but resident.
+pub(crate) type EntryChunks<T> = Chunks<T, 64>;
+
 /// A hash table of entries with distinct names.
 #[derive(Clone, Debug)]
 pub struct NameTable<T> {
     position_index: PositionIndex,
-    entries: Chunks<T>,
+    entries: EntryChunks<T>,
 }
 
 impl<T> Default for NameTable<T> {
@@ -85,10 +89,6 @@ impl<T: Named> NameTable<T> {
         NamedEntries { entries: self.entries.iter(), left: self.len() }
     }
 
-    pub fn iter_mut(&mut self) -> impl Iterator<Item = &mut T> {
-        self.entries.iter_mut()
-    }
-
     /// Inserts an entry at the last position; the table must have none of its name, whose hash is
     /// `hash`.
     pub fn insert(&mut self, hash: u64, entry: T) {
@@ -134,7 +134,7 @@ impl<T: Named> NameTable<T> {
     }
 }
 
-impl<T: Named> Chunks<T> {
+impl<T: Named> EntryChunks<T> {
     pub(crate) fn hash(&self, position: usize) -> u64 {
         self.get(position).map_or(0, |entry| hash_name(entry.name()))
     }

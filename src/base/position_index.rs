@@ -1,9 +1,8 @@
 //! The positions of the entries of a [`NameTable`](super::name_table::NameTable), by the hashes of
 //! their names.
 
-use super::chunks::Chunks;
 use super::hash::hash_name;
-use super::name_table::Named;
+use super::name_table::{EntryChunks, Named};
 use super::prefetch::prefetch_address;
 use either::{Either, Left, Right};
 use hashbrown::HashTable;
@@ -40,7 +39,7 @@ fn long(position: usize) -> u32 {
 
 impl PositionIndex {
     /// The positions of all entries, with room for `capacity` in total.
-    pub(crate) fn of<T: Named>(entries: &Chunks<T>, capacity: usize) -> PositionIndex {
+    pub(crate) fn of<T: Named>(entries: &EntryChunks<T>, capacity: usize) -> PositionIndex {
         let capacity = capacity.max(entries.len());
         let hashes = entries.iter().map(|entry| hash_name(entry.name())).enumerate();
         if capacity <= FEW_MAX {
@@ -77,7 +76,12 @@ impl PositionIndex {
     }
 
     /// Adds a position. The caller has checked [`PositionIndex::has_room`].
-    pub(crate) fn insert<T: Named>(&mut self, hash: u64, position: usize, entries: &Chunks<T>) {
+    pub(crate) fn insert<T: Named>(
+        &mut self,
+        hash: u64,
+        position: usize,
+        entries: &EntryChunks<T>,
+    ) {
         match self {
             PositionIndex::Few(position_index, controls) => {
                 let hash_at = |at: &u16| entries.hash(usize::from(*at));
@@ -162,7 +166,7 @@ impl PositionIndex {
 
     /// Gives memory back if most entries were removed, in steps that keep the amortised cost of a
     /// removal constant. Returns whether it did.
-    pub(crate) fn shrink_if_sparse<T: Named>(&mut self, entries: &Chunks<T>) -> bool {
+    pub(crate) fn shrink_if_sparse<T: Named>(&mut self, entries: &EntryChunks<T>) -> bool {
         let len = entries.len();
         match self {
             PositionIndex::Few(position_index, _)

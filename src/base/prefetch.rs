@@ -11,9 +11,20 @@ const BYTES_MAX: usize = 12 * CACHE_LINE;
 /// are prefetched.
 #[inline]
 pub fn prefetch<T: ?Sized>(value: &T) {
+    prefetch_up_to(value, BYTES_MAX);
+}
+
+/// Prefetches all of a value, which should take no more than a few kilobytes.
+#[inline]
+pub fn prefetch_all<T: ?Sized>(value: &T) {
+    prefetch_up_to(value, usize::MAX);
+}
+
+#[inline(always)]
+fn prefetch_up_to<T: ?Sized>(value: &T, max: usize) {
     let (first, len) = (std::ptr::from_ref(value).cast::<u8>(), size_of_val(value));
     let mut at = 0;
-    while at < len && at < BYTES_MAX {
+    while at < len && at < max {
         prefetch_line(first.wrapping_add(at));
         at += CACHE_LINE;
     }

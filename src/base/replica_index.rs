@@ -1,41 +1,19 @@
 //! Replicas in two bytes, for the entries that name one.
 
-use super::Replica;
+use super::{Replica, WordTable};
 use std::num::NonZeroU16;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 /// A replica's index in a table that lasts as long as the process. It must not be stored or sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReplicaIndex(NonZeroU16);
 
-/// A hash table of all replicas that were ever given an index. Free buckets hold 0, and an index
-/// never changes, so that threads need no lock.
-static REPLICAS: [AtomicU64; PLACES] = [const { AtomicU64::new(0) }; PLACES];
-
-const PLACES: usize = 1 << 16;
-/// Maximum number of buckets that a search tries.
-const TRIES: usize = 64;
+static REPLICAS: WordTable = WordTable::empty();
 
 impl ReplicaIndex {
     /// The index of a replica; `None` if there are too many replicas.
     pub fn of(replica: Replica) -> Option<ReplicaIndex> {
         let bits = u64::from(replica.node) << 32 | u64::from(replica.epoch);
-        if replica == Replica::NOBODY {
-            return None;
-        }
-        // Multiplicative hashing: the high bits depend on all others.
-        let start = (bits.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 48) as usize;
-        let indexes = (start..start + TRIES).map(|place| place % PLACES);
-        let is_taken = |index: &usize| {
-            let place = &REPLICAS[*index];
-            let found = match place.load(Ordering::Relaxed) {
-                0 => place.compare_exchange(0, bits, Ordering::Relaxed, Ordering::Relaxed),
-                found => Err(found),
-            };
-            found.map_or_else(|found| found == bits, |_| true)
-        };
-        let index = indexes.filter(|index| *index > 0).find(is_taken)?;
-        NonZeroU16::new(index as u16).map(ReplicaIndex)
+        REPLICAS.index_of(bits).map(ReplicaIndex)
     }
 
     pub fn to_bytes(self) -> [u8; 2] {
@@ -50,7 +28,7 @@ impl ReplicaIndex {
 
     #[inline]
     pub fn replica(self) -> Replica {
-        let bits = REPLICAS[usize::from(self.0.get())].load(Ordering::Relaxed);
+        let bits = REPLICAS.get(self.0);
         Replica { node: (bits >> 32) as u32, epoch: bits as u32 }
     }
 }

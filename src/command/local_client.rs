@@ -20,6 +20,7 @@ use headcount_resp::{Limits, Protocol, ReplyWriter, RequestParser, Words};
 use headcount_store::allocator::used_bytes;
 use headcount_store::{ChangeHistory, KeyRef, Keys, Keyspace, Mode};
 use std::io;
+use std::iter::once;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::oneshot::error::TryRecvError;
@@ -28,6 +29,8 @@ use tokio::sync::oneshot::error::TryRecvError;
 const FROZEN_MS: u64 = 1;
 /// Maximum number of databases in files of Redis.
 const DATABASES: u16 = 16_384;
+/// Maximum number of requests that see one time, and whose keys are prefetched together.
+const BATCH_REQUESTS: usize = 64;
 
 /// Runs commands on the calling thread. Nothing but LINEARIZABLE.DUMP waits for other clients, the
 /// disk or other nodes, and no request is forwarded; a caller that needs this opens a connection.
@@ -112,13 +115,13 @@ impl LocalClient {
     /// # Errors
     /// Fails if the reply is longer than a client accepts.
     pub fn query(&mut self, words: &[&[u8]]) -> io::Result<Reply> {
-        self.dispatch(Args::of(&Words::new(words.iter().copied())));
+        self.dispatch(once(Args::of(&Words::new(words.iter().copied()))));
         read_reply(&mut &std::mem::take(&mut self.replies)[..])
     }
 
     /// Runs a command, queues its reply, and frees the values that the command has removed.
     pub fn execute(&mut self, args: Args<'_>) {
-        self.dispatch(args);
+        self.dispatch(once(args));
         self.node.keyspace.deferred_frees.free_all();
     }
 
@@ -135,15 +138,19 @@ impl LocalClient {
         }
         let (mut parser, mut bytes) = (RequestParser::default(), commands.to_vec());
         let limits = Limits { authenticated: true, ..Limits::default() };
-        let (mut done, mut spans) = (0, Vec::new());
-        while parser
+        let (mut done, mut spans, mut requests) = (0, Vec::new(), Vec::new());
+        while let Some(request) = parser
             .next(&mut bytes, &mut done, &limits, &mut spans)
             .map_err(|_| io::ErrorKind::InvalidData)?
-            .is_some()
         {
-            self.execute(Args::new(&bytes, &spans));
+            requests.push(spans.len() - request.arg_count..spans.len());
+        }
+        let mut left = &requests[..];
+        while !left.is_empty() {
+            let batch = left.iter().take(BATCH_REQUESTS);
+            left = &left[self.dispatch(batch.map(|at| Args::new(&bytes, &spans[at.clone()])))..];
+            self.node.keyspace.deferred_frees.free_all();
             self.await_page();
-            spans.clear();
         }
         Ok(())
     }
@@ -167,16 +174,29 @@ impl LocalClient {
         reply_registers(page, &self.node, &mut reply);
     }
 
-    fn dispatch(&mut self, args: Args<'_>) {
+    /// Runs requests as one batch, up to the first one that awaits a page. Returns their number.
+    fn dispatch<'a>(
+        &mut self,
+        mut requests: impl ExactSizeIterator<Item = Args<'a>> + Clone,
+    ) -> usize {
         if self.received == self.replies.len() {
             self.replies.clear();
             self.received = 0;
         }
         let now_ms = if self.has_clock { unix_ms() } else { FROZEN_MS };
         let mut batch = Batch::new(&self.node, &self.thread_stats, &mut self.config, now_ms);
-        batch.plan(&self.session, std::iter::once(args), &mut self.plan);
-        batch.execute(self.plan.take(), &mut self.session, args, &mut self.replies);
+        batch.plan(&self.session, requests.clone(), &mut self.plan);
+        let mut done = 0;
+        while let (ahead, Some(args)) = (requests.clone(), requests.next()) {
+            batch.load(self.session.db, &mut self.plan, ahead);
+            batch.execute(self.plan.take(), &mut self.session, args, &mut self.replies);
+            done += 1;
+            if matches!(self.session.after, After::AwaitPage { .. }) {
+                break;
+            }
+        }
         batch.finish();
+        done
     }
 
     /// Consumes the oldest queued reply.

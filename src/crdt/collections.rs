@@ -17,6 +17,11 @@ macro_rules! collections {
         }
 
         impl Collections {
+            #[inline]
+            pub(crate) fn is_empty(&self) -> bool {
+                ![$($(#[$only])* self.$field.is_some(),)*].contains(&true)
+            }
+
             pub fn each(&self) -> impl Iterator<Item = (Kind, &dyn FullMembers)> {
                 fn any<V: Value>(of: &Option<Box<Collection<V>>>) -> Option<(Kind, &dyn FullMembers)> {
                     of.as_deref().map(|members| (V::KIND, members as &dyn FullMembers))

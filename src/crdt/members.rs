@@ -10,6 +10,15 @@ use super::{
 };
 use headcount_base::{Name, Replica, Stamp, Tag};
 
+/// What [`Members::collect_in_place`] has dropped.
+#[derive(Debug)]
+pub struct CollectedMembers {
+    /// The members whose tombstones were dropped.
+    pub removed: Vec<Name>,
+    /// Whether a reset vector or reset parts of live members were dropped.
+    pub has_resets: bool,
+}
+
 /// The operations of a [`Collection`] that do not depend on the type of its values.
 ///
 /// The default methods suit a form without deadlines and tombstones.
@@ -52,6 +61,29 @@ pub trait Members {
     /// leaves out the tombstones of members, which [`Members::has_member_tombstones`] reports.
     fn tombstones_hash(&self) -> u64 {
         0
+    }
+
+    /// The bytes that a packed collection takes for its tombstones and its reset vector.
+    fn packed_reset_bytes(&self) -> usize {
+        0
+    }
+
+    /// Removes all members for a DEL, as [`FullMembers::reset`] does. Returns `None`, and changes
+    /// nothing, if this form cannot do that.
+    fn delete_in_place(&mut self, _tombstones: Tombstones) -> Option<()> {
+        None
+    }
+
+    /// Drops fewer than `max` tombstones as [`FullMembers::collect`] does, from a collection that
+    /// has live members and no expired ones. Returns `None` if the full form has to do that, which
+    /// may find some reset parts dropped already.
+    fn collect_in_place(
+        &mut self,
+        _due: Due,
+        _whole: bool,
+        _max: usize,
+    ) -> Option<CollectedMembers> {
+        None
     }
 
     /// Prefetches the members with these names, if the collection is large.

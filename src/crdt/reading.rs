@@ -69,7 +69,15 @@ pub struct LayeredBase<'a> {
     bits: SmallVec<&'a BitOverlay, 1>,
 }
 
-impl LayeredBase<'_> {
+impl<'a> LayeredBase<'a> {
+    /// As [`StringParts::layered`], for a single counter.
+    #[inline]
+    pub(crate) fn of(counter: &'a Counter) -> Option<LayeredBase<'a>> {
+        let bits = counter.bits().filter(|_| !counter.is_counted())?;
+        let base = counter.base().get().map_or(&[][..], |(_, string)| string);
+        Some(LayeredBase { base, bits: [bits].into() })
+    }
+
     pub fn len_bytes(&self) -> usize {
         let bits = self.bits.iter().map(|bits| bits.visible().len_bytes()).max().unwrap_or(0);
         bits.max(self.base.len())
@@ -102,6 +110,10 @@ impl LayeredBase<'_> {
         // A search often ends early, so the first pieces are short.
         let (mut start, mut len, mut copy) = (range.start, FIRST_PIECE_BYTES, Vec::new());
         while start < range.end {
+            if let ([only], true) = (&self.bits[..], self.base.len() <= start) {
+                let _ = read_over_zeros(only, start..range.end, look);
+                return;
+            }
             let end = range.end.min((start / len + 1) * len);
             let piece = self.stored(start..end).unwrap_or_else(|| {
                 copy.resize(end - start, 0);
@@ -115,17 +127,33 @@ impl LayeredBase<'_> {
         }
     }
 
-    /// A range of the string, if a single layer has it in one piece.
+    /// A range of the string, if no bits lie over it, and it does not cross the end of the base.
     fn stored(&self, range: Range<usize>) -> Option<&[u8]> {
-        let mut layers = self.bits.iter().map(|bits| bits.visible());
-        let is_beyond_base = self.base.len() <= range.start;
-        match (layers.find(|bits| bits.touches(range.clone())), is_beyond_base) {
-            (None, true) => ZEROS.get(..range.len()),
-            (None, false) => self.base.get(range),
-            (Some(only), true) if self.bits.len() == 1 => only.over_zeros(range),
-            (Some(_), _) => None,
+        if self.bits.iter().any(|bits| bits.visible().touches(range.clone())) {
+            return None;
         }
+        if self.base.len() <= range.start { ZEROS.get(..range.len()) } else { self.base.get(range) }
     }
+}
+
+/// As [`LayeredBase::read_pieces`], where these bits are the only layer. Nothing is copied.
+fn read_over_zeros(
+    bits: &BitOverlay,
+    range: Range<usize>,
+    mut look: impl FnMut(usize, &[u8]) -> ControlFlow<()>,
+) -> ControlFlow<()> {
+    let mut done = range.start;
+    for (at, ones) in bits.visible().over_zeros(range.clone()).chain([(range.len(), &[][..])]) {
+        let start = range.start + at;
+        for gap in (done..start).step_by(PAGE_BYTES) {
+            look(gap, &ZEROS[..PAGE_BYTES.min(start - gap)])?;
+        }
+        if !ones.is_empty() {
+            look(start, ones)?;
+        }
+        done = start + ones.len();
+    }
+    ControlFlow::Continue(())
 }
 
 impl<'a> StringParts<'a> {

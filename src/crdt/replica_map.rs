@@ -20,6 +20,11 @@ impl<T> Default for ReplicaMap<T> {
 }
 
 impl<T> ReplicaMap<T> {
+    #[inline]
+    pub(crate) fn of_one(entry: (Replica, T)) -> ReplicaMap<T> {
+        ReplicaMap { entries: vec![entry] }
+    }
+
     /// Prefetches the entries.
     #[inline]
     pub(crate) fn load(&self) {
@@ -154,7 +159,7 @@ impl ReplicaMap<Stamp> {
         other.tags().all(|tag| self.includes(tag))
     }
 
-    pub(crate) fn tags(&self) -> impl Iterator<Item = Tag> {
+    pub(crate) fn tags(&self) -> impl ExactSizeIterator<Item = Tag> {
         self.entries.iter().map(|(replica, stamp)| Tag::new(*stamp, *replica))
     }
 

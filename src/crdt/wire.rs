@@ -238,6 +238,11 @@ impl<'a> Decoder<'a> {
         self.reader.is_empty()
     }
 
+    /// The length of what has not been read yet.
+    pub fn bytes_left(&self) -> usize {
+        self.reader.rest().len()
+    }
+
     /// The current position, to which `roll_back` can return: the remaining input, and the number
     /// of replicas so far.
     pub(super) fn checkpoint(&self) -> (Reader<'a>, usize) {

@@ -13,14 +13,11 @@ use std::cell::RefCell;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::time::Duration;
 
 /// Approximate size of a block of states.
 const BLOCK_BYTES: usize = 256 << 10;
 /// The memory that a block takes while it is collected and compressed, in multiples of its size.
 const BLOCK_COPIES: usize = 4;
-/// Poll interval while waiting for the log to cover the states of the snapshot.
-const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// What is determined when a snapshot begins.
 pub(crate) struct SnapshotPlan {
@@ -157,20 +154,11 @@ fn write_states(
 /// Waits until the log is durable up to the last state that was read. States may include half of
 /// what a command changed, so a start may rely on the snapshot only if the log has the rest.
 fn wait_until_logged(node: &Node, disk: &Disk) -> Result<(), Failed> {
-    let progress = &disk.cluster.progress;
-    let seen = progress.seen(&node.keyspace);
-    while progress.logged() < seen {
-        if node.shutdown.requested().is_some() {
-            return Err(Failed::Stopped);
-        }
-        // Clients that wait for the snapshot must not wait until the disk has room again.
-        if disk.failure().is_some() {
-            return Err(Failed::Log);
-        }
-        disk.request_sync();
-        std::thread::sleep(POLL_INTERVAL);
+    match disk.wait_until_logged(node) {
+        true => Ok(()),
+        false if node.shutdown.requested().is_some() => Err(Failed::Stopped),
+        false => Err(Failed::Log),
     }
-    Ok(())
 }
 
 fn add_states(writer: &mut SnapshotWriter<Directory>, states: StateBlock) -> Result<(), Failed> {

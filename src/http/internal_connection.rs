@@ -6,12 +6,13 @@
 
 use super::access::Credentials;
 use super::error::Failure;
+use super::json::text;
 use super::routes::App;
 use axum::http::StatusCode;
 use headcount_client::{Reply, read_reply};
 use headcount_command::shared_users;
 use headcount_node::{Account, Node};
-use headcount_resp::{Protocol, ReplyScanner, ReplyWriter};
+use headcount_resp::{Protocol, ReplyScanner, ReplyToken, ReplyWriter};
 use std::io;
 use std::sync::Arc;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
@@ -114,6 +115,44 @@ impl InternalConnection {
         self.reply().await
     }
 
+    /// As [`InternalConnection::call`], for a long reply, which is not decoded. `read` gets its
+    /// tokens, and returns `None` if the command cannot have them.
+    pub(crate) async fn call_with<T>(
+        &mut self,
+        words: &[&[u8]],
+        read: impl FnOnce(ReplyTokens<'_>) -> Option<T>,
+    ) -> Result<T, Failure> {
+        self.send(&self.encode([words])).await?;
+        let len = self.await_reply().await?;
+        match read(ReplyTokens(&self.input[..len])) {
+            Some(result) => {
+                self.input.drain(..len);
+                Ok(result)
+            }
+            None => Err(unexpected(&self.decode(len)?)),
+        }
+    }
+
+    /// Runs SSCAN, HSCAN or ZSCAN, and passes each item of its page to `visit`. Returns the next
+    /// cursor, or `None` after the last page.
+    pub(crate) async fn scan(
+        &mut self,
+        words: &[&[u8]],
+        mut visit: impl FnMut(&[u8]),
+    ) -> Result<Option<String>, Failure> {
+        use ReplyToken::{Array, Bulk};
+        let read = |mut tokens: ReplyTokens<'_>| {
+            let head = [tokens.next()?, tokens.next()?, tokens.next()?];
+            let [Array(2), Bulk(cursor), Array(_)] = head else { return None };
+            for token in tokens {
+                let Bulk(item) = token else { return None };
+                visit(item);
+            }
+            Some((cursor != b"0").then(|| text(cursor)))
+        };
+        self.call_with(words, read).await
+    }
+
     /// Runs two commands that are sent together, so that they are also forwarded together.
     pub(crate) async fn call_both(
         &mut self,
@@ -154,14 +193,33 @@ impl InternalConnection {
     }
 
     async fn reply(&mut self) -> Result<Reply, Failure> {
+        let len = self.await_reply().await?;
+        self.decode(len)
+    }
+
+    /// Waits until the input begins with a reply that is no error, and returns its length.
+    async fn await_reply(&mut self) -> Result<usize, Failure> {
         loop {
-            let received = self.receive().await.inspect_err(|_| self.is_broken = true);
-            match received.map_err(|_| Failure::of_reply(UNANSWERED))? {
-                Reply::Push(_) => {}
-                Reply::Error(text) => return Err(Failure::of_reply(&text)),
-                reply => return Ok(reply),
+            let len = self.receive().await.map_err(|_| self.give_up())?;
+            let first = ReplyTokens(&self.input).next();
+            if !matches!(first, Some(ReplyToken::Push(_) | ReplyToken::Error(_))) {
+                return Ok(len);
+            }
+            if let Reply::Error(text) = self.decode(len)? {
+                return Err(Failure::of_reply(&text));
             }
         }
+    }
+
+    /// Takes a reply of this length from the input.
+    fn decode(&mut self, len: usize) -> Result<Reply, Failure> {
+        let reply = read_reply(&mut self.input.drain(..len).as_slice());
+        reply.map_err(|_| self.give_up())
+    }
+
+    fn give_up(&mut self) -> Failure {
+        self.is_broken = true;
+        Failure::of_reply(UNANSWERED)
     }
 
     /// Runs a command that returns an integer.
@@ -172,17 +230,31 @@ impl InternalConnection {
         }
     }
 
-    async fn receive(&mut self) -> io::Result<Reply> {
+    /// Waits until the input begins with a whole message, and returns its length.
+    async fn receive(&mut self) -> io::Result<usize> {
         let mut scanner = ReplyScanner::default();
         loop {
             if let Some(len) = scanner.find_end(&self.input) {
-                return read_reply(&mut self.input.drain(..len).as_slice());
+                return Ok(len);
             }
             self.input.reserve(USUAL_BYTES);
             if self.stream.read_buf(&mut self.input).await? == 0 {
                 return Err(io::ErrorKind::UnexpectedEof.into());
             }
         }
+    }
+}
+
+/// The tokens of an encoded reply.
+pub(crate) struct ReplyTokens<'a>(&'a [u8]);
+
+impl<'a> Iterator for ReplyTokens<'a> {
+    type Item = ReplyToken<'a>;
+
+    fn next(&mut self) -> Option<ReplyToken<'a>> {
+        let (token, rest) = ReplyToken::split(self.0).ok()?;
+        self.0 = rest;
+        Some(token)
     }
 }
 

@@ -2,14 +2,15 @@
 
 use super::error::Failure;
 use super::inputs::Inputs;
-use super::internal_connection::{InternalConnection, unexpected};
-use super::json::{encoded, text};
+use super::internal_connection::{InternalConnection, ReplyTokens};
+use super::json::encoded;
 use super::parameters::Path;
 use super::routes::{App, Commands};
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
 use headcount_client::Reply;
+use headcount_resp::ReplyToken;
 use serde_json::{Number, Value};
 use std::sync::Arc;
 
@@ -18,21 +19,31 @@ const MAX: &str = "max";
 const MINUTE_S: u32 = 60;
 /// The lengths of the stored buckets: minutes, hours and days.
 const RESOLUTIONS_MS: [&str; 3] = ["60000", "3600000", "86400000"];
+/// A double can hold every number that has at most this many digits before its point.
+const DOUBLE_DIGITS: usize = f64::MAX_10_EXP as usize;
 
 /// A bucket that is not empty.
-struct Point {
+struct Point<'a> {
     start_ms: i64,
     /// The value as the server has written it. It may not fit a double or 64 bits.
-    digits: String,
+    digits: &'a [u8],
 }
 
-impl Point {
-    fn to_json(&self) -> String {
-        match self.digits.parse::<Number>() {
-            Ok(_) => format!("[{},{}]", self.start_ms, self.digits),
-            // Parsers of JSON refuse numbers beyond the range of a double.
-            Err(_) => format!("[{},{}]", self.start_ms, Value::from(self.digits.as_str())),
-        }
+impl Point<'_> {
+    /// Appends the point as JSON.
+    fn write(&self, out: &mut Vec<u8>) {
+        out.push(b'[');
+        // Writing a number to memory cannot fail.
+        let _ = serde_json::to_writer(&mut *out, &self.start_ms);
+        // Parsers of JSON refuse numbers beyond the range of a double.
+        let is_number = self.digits.len() <= DOUBLE_DIGITS
+            || serde_json::from_slice::<Number>(self.digits).is_ok();
+        let quotes = (!is_number).then_some(b'"');
+        out.push(b',');
+        out.extend(quotes);
+        out.extend_from_slice(self.digits);
+        out.extend(quotes);
+        out.push(b']');
     }
 }
 
@@ -50,22 +61,29 @@ pub(crate) async fn range(
     let step_ms = i64::from(step_s.unwrap_or(MINUTE_S)) * 1000;
     let given = inputs.get("aggregation", "sum or max", |it: &String| it == SUM || it == MAX)?;
     let connection = &mut commands.connection;
-    // In RESP3 the values would be rounded to doubles.
-    connection.call(&[b"HELLO", b"2"]).await?;
     let aggregation = match &given {
         Some(given) => given,
         None => choose_aggregation(connection, &key).await?,
     };
     let [from, to, step] = [from_ms, to_ms, step_ms].map(|ms| ms.to_string());
     let words = ["TS.RANGE", &key, &from, &to, "AGGREGATION", aggregation, &step];
-    let points: Vec<String> = points(connection, words).await?.iter().map(Point::to_json).collect();
-    let (key, points) = (Value::from(key), points.join(","));
-    let zone = app.node.config().recording.history_zone.clone();
-    let zone =
-        if zone.is_utc() { String::new() } else { format!(r#","timezone":"{}""#, zone.name()) };
-    let body =
-        format!(r#"{{"aggregation":"{aggregation}","key":{key},"points":[{points}]{zone}}}"#);
-    Ok(encoded(StatusCode::OK, body.into_bytes()))
+    let start =
+        format!(r#"{{"aggregation":"{aggregation}","key":{},"points":["#, Value::from(&*key));
+    let mut body = start.into_bytes();
+    let write = |point: Point<'_>| {
+        if body.ends_with(b"]") {
+            body.push(b',');
+        }
+        point.write(&mut body);
+    };
+    for_each_point(connection, words, write).await?;
+    body.push(b']');
+    let zone = &app.node.config().recording.history_zone;
+    if !zone.is_utc() {
+        body.extend(format!(r#","timezone":"{}""#, zone.name()).bytes());
+    }
+    body.push(b'}');
+    Ok(encoded(StatusCode::OK, body))
 }
 
 /// Chooses sums for a counter, and peaks for other types. If the key does not exist, or the user
@@ -97,25 +115,28 @@ async fn latest_ms(
     of: &str,
     step: &str,
 ) -> Result<Option<i64>, Failure> {
-    match points(connection, ["TS.RANGE", key, "-", "+", "AGGREGATION", of, step]).await {
+    let (words, mut last_ms) = (["TS.RANGE", key, "-", "+", "AGGREGATION", of, step], None);
+    match for_each_point(connection, words, |point| last_ms = Some(point.start_ms)).await {
         Err(failure) if failure.status == StatusCode::BAD_REQUEST => Ok(None),
-        points => Ok(points?.pop().map(|point| point.start_ms)),
+        visited => visited.map(|()| last_ms),
     }
 }
 
-/// Runs TS.RANGE on a connection that speaks RESP2.
-async fn points(
+/// Runs TS.RANGE, and passes each point of its reply to `visit`.
+async fn for_each_point(
     connection: &mut InternalConnection,
     words: [&str; 7],
-) -> Result<Vec<Point>, Failure> {
-    let reply = connection.call(&words.map(str::as_bytes)).await?;
-    let Reply::Array(points) = &reply else { return Err(unexpected(&reply)) };
-    let parse = |point: &Reply| {
-        let Reply::Array(parts) = point else { return Err(unexpected(point)) };
-        let [Reply::Integer(start_ms), Reply::Simple(digits)] = &parts[..] else {
-            return Err(unexpected(point));
-        };
-        Ok(Point { start_ms: *start_ms, digits: text(digits) })
+    mut visit: impl FnMut(Point<'_>),
+) -> Result<(), Failure> {
+    use ReplyToken::{Array, Double, Integer};
+    let read = |mut tokens: ReplyTokens<'_>| {
+        let Array(len) = tokens.next()? else { return None };
+        for _ in 0..len {
+            let point = [tokens.next()?, tokens.next()?, tokens.next()?];
+            let [Array(2), Integer(start_ms), Double(digits)] = point else { return None };
+            visit(Point { start_ms, digits });
+        }
+        Some(())
     };
-    points.iter().map(parse).collect()
+    connection.call_with(&words.map(str::as_bytes), read).await
 }

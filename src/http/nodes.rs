@@ -17,6 +17,10 @@ pub(crate) async fn list(
     mut commands: Commands,
 ) -> Result<Response, Failure> {
     commands.permit_info().await?;
+    // Waking another thread costs more than the response, and pays only while the engine is busy.
+    if app.node.cluster.as_ref().is_none_or(|cluster| !cluster.engine.is_locked()) {
+        return Ok(ok(&describe(&app.node)));
+    }
     Ok(ok(&spawn_blocking(move || describe(&app.node)).await?))
 }
 

@@ -2,7 +2,6 @@
 
 use super::error::Failure;
 use super::inputs::Inputs;
-use super::internal_connection::unexpected;
 use super::json::{ok, text};
 use super::parameters::Path;
 use super::recorded::last_event;
@@ -22,6 +21,15 @@ const LARGEST_PAGE: u32 = 1_000;
 /// The reply of SEXPIRE for a member that is not in the set.
 const NO_SUCH_MEMBER: i64 = -2;
 
+/// The response with a page of members.
+#[derive(Serialize)]
+struct Page {
+    count: i64,
+    key: String,
+    members: Vec<String>,
+    next: Option<String>,
+}
+
 /// Returns the number of members, and a page of them in no particular order.
 pub(crate) async fn list(
     Path(key): Path<String>,
@@ -33,18 +41,9 @@ pub(crate) async fn list(
     let (cursor, limit) = (cursor.to_string(), limit.to_string());
     let count = commands.connection.integer(&[b"SCARD", key.as_bytes()]).await?;
     let scan = [b"SSCAN", key.as_bytes(), cursor.as_bytes(), b"COUNT", limit.as_bytes()];
-    let reply = commands.connection.call(&scan).await?;
-    let Reply::Array(parts) = &reply else { return Err(unexpected(&reply)) };
-    let [Reply::Bulk(next), Reply::Array(members)] = &parts[..] else {
-        return Err(unexpected(&reply));
-    };
-    let members = members.iter().filter_map(|member| match member {
-        Reply::Bulk(member) => Some(text(member)),
-        _ => None,
-    });
-    let next = Some(text(next)).filter(|next| next != "0");
-    let members: Vec<String> = members.collect();
-    Ok(ok(&json!({ "key": key, "count": count, "members": members, "next": next })))
+    let mut members = Vec::new();
+    let next = commands.connection.scan(&scan, |member| members.push(text(member))).await?;
+    Ok(ok(&Page { count, key, members, next }))
 }
 
 /// Returns whether a member is online, and since when it is or is not.

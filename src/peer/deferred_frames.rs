@@ -3,7 +3,7 @@
 //! Most of them concern keys, and wait in their order until the script ends. Heartbeats are handled
 //! at once, or the peers would take this node for dead.
 
-use super::shared::PeerConnection;
+use super::shared::{Cause, PeerConnection};
 use super::wire::ConnectionError;
 use headcount_replication::PeerFrame;
 use std::collections::VecDeque;
@@ -50,7 +50,7 @@ impl DeferredFrames {
             )
         })?;
         if goes_ahead {
-            connection.shared.follow_up();
+            connection.shared.follow_up(Cause::Frame);
         } else {
             self.bytes += frame.payload.len();
             self.frames.push_back(frame);

@@ -3,7 +3,7 @@
 use super::deferred_frames::{DeferredFrames, LOOK};
 use super::dial::set_options;
 use super::listener::PendingPeer;
-use super::shared::{ConnectionSignals, PeerConnection, PeerContext};
+use super::shared::{Cause, ConnectionSignals, PeerConnection, PeerContext};
 use super::tunnels::{self, ProvenRequest};
 use super::wire::{ConnectionError, DialledBy, FramedSocket};
 use super::{consensus, forwarding, keepalives, posts, replaced, secure, sources};
@@ -262,10 +262,10 @@ impl PeerConnection {
             let has_sent_acks = engine.exchange_acks(keyspace, now);
             Ok::<_, InputFault>(if has_sent_acks { Affected::AllPeers } else { affected })
         })?;
-        match affected {
-            Affected::Sender => shared.follow_up_with(self.peer),
-            Affected::AllPeers => shared.follow_up(),
-        }
+        shared.follow_up(match affected {
+            Affected::Sender => Cause::FrameAboutSender(self.peer),
+            Affected::AllPeers => Cause::Frame,
+        });
         Ok(())
     }
 }

@@ -6,7 +6,7 @@
 //! Whatever the socket does not take at once, and any error, is left to the task.
 
 use super::outbox::WriteBuffer;
-use super::shared::write_if_awaited;
+use super::shared::{connection_to_wake, write_if_awaited};
 use bytes::Buf;
 use headcount_base::{MonoMs, NodeId};
 use headcount_net::Stream;
@@ -88,6 +88,9 @@ impl Outlets {
         let mut outlets = self.of_connections.lock();
         let is_asked = |outlet: &Outlet| asks_all || probed.contains(&outlet.peer);
         for (id, outlet) in outlets.iter_mut().filter(|(_, outlet)| is_asked(outlet)) {
+            if connection_to_wake(&mut engine, outlet.peer) != Some(*id) {
+                continue;
+            }
             if let Some(outbox) = outlet.outbox.as_mut().filter(|it| !it.has_remaining()) {
                 outbox.pull(&mut engine, (*id, outlet.peer));
                 outbox.finish(&mut engine, *id, now);

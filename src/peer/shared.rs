@@ -59,9 +59,20 @@ pub(crate) struct PeerContext {
     pub(crate) outlets: Arc<Outlets>,
 }
 
+/// What [`PeerContext::follow_up`] follows.
+#[derive(Clone, Copy)]
+pub(crate) enum Cause {
+    /// A tick, or a drain that takes its place.
+    Tick,
+    Frame,
+    /// A frame that affects only the peer that has sent it.
+    FrameAboutSender(NodeId),
+}
+
 /// What the task of a connection waits for.
 #[derive(Default)]
 pub(crate) struct ConnectionSignals {
+    peer: NodeId,
     /// Whether this node has dialled the connection, and so sends on it.
     sends: bool,
     /// Notified when the engine may have something to send.
@@ -216,33 +227,25 @@ impl PeerContext {
 
     /// Wakes those that a tick or a frame may have given something to do: connections that have
     /// frames to send, clients that wait for confirmations, and the disk thread.
-    pub(crate) fn follow_up(&self) {
-        let connections = self.connections.borrow();
-        self.engine(|engine, _| {
-            let waiting = engine
-                .peers
-                .outgoing_ids()
-                .filter_map(|(node, _)| connections.get(&engine.connection_with_frames(node)?));
-            waiting.for_each(|signals| signals.wake.notify_one());
-            write_if_awaited(&self.node, engine);
-        });
-        self.cluster.notify_confirmed();
-    }
-
-    /// Like [`PeerContext::follow_up`], after a frame that affects only the peer that has sent it.
-    pub(crate) fn follow_up_with(&self, peer: NodeId) {
-        let (connection, is_full) = self.engine(|engine, _| {
-            (engine.connection_with_frames(peer), engine.logs.journal_bytes() >= JOURNAL_BYTES)
-        });
-        if let Some(signals) =
-            connection.and_then(|connection| self.connections.borrow().get(&connection).cloned())
-        {
-            signals.wake.notify_one();
+    pub(crate) fn follow_up(&self, cause: Cause) {
+        let (connections, mut engine) = (self.connections.borrow(), self.cluster.engine.lock());
+        let only = if let Cause::FrameAboutSender(peer) = cause { Some(peer) } else { None };
+        let sending = connections.iter().filter(|(_, signals)| signals.sends);
+        for (id, signals) in sending.filter(|(_, it)| only.is_none_or(|peer| it.peer == peer)) {
+            let connection = match cause {
+                Cause::Tick => engine.connection_with_frames(signals.peer),
+                _ => connection_to_wake(&mut engine, signals.peer),
+            };
+            if connection == Some(*id) {
+                signals.wake.notify_one();
+            }
         }
-        self.cluster.notify_confirmed();
-        if is_full && let Some(disk) = self.node.disk() {
-            disk.request_write();
+        self.outlets.replan(&engine);
+        if only.is_none() || engine.logs.journal_bytes() >= JOURNAL_BYTES {
+            write_if_awaited(&self.node, &engine);
         }
+        drop(engine);
+        self.cluster.notify_confirmed();
     }
 
     /// Waits while the node is under back-pressure, because received data has yet to be written to
@@ -296,6 +299,15 @@ impl PeerContext {
     }
 }
 
+/// The connection on which frames have to be sent to a peer now. Unless a tick has just run, they
+/// may wait for the peer's next acknowledgement.
+pub(crate) fn connection_to_wake(
+    engine: &mut ReplicationEngine,
+    peer: NodeId,
+) -> Option<ConnectionId> {
+    engine.connection_with_frames(peer).filter(|_| !engine.peers.defer_frames(peer))
+}
+
 /// Has the disk thread write its records if peers wait for them, or before too many accumulate.
 pub(crate) fn write_if_awaited(node: &Node, engine: &ReplicationEngine) {
     if let Some(disk) = node.disk()
@@ -335,7 +347,7 @@ impl PeerConnection {
         title: String,
         config: &Config,
     ) -> PeerConnection {
-        let signals = Rc::new(ConnectionSignals { sends, ..ConnectionSignals::default() });
+        let signals = Rc::new(ConnectionSignals { peer, sends, ..ConnectionSignals::default() });
         shared.connections.borrow_mut().insert(id, signals.clone());
         match sends {
             true => shared.node.open_pairing(peer, id, signals.wake.clone()),

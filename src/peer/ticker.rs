@@ -6,15 +6,16 @@ use super::joining;
 use super::keepalives::KeepaliveThread;
 use super::listener::warn_of_secret;
 use super::settings::{NodeIdentity, settings};
-use super::shared::{PeerContext, SECRET_CHANGED};
+use super::shared::{Cause, PeerContext, SECRET_CHANGED};
 use headcount_base::MonoMs;
 use headcount_config::Config;
 use headcount_node::CachedConfig;
 use headcount_replication::{Dial, Place, PrimarySettings, ReplicationEngine, Tunnel, Urgency};
-use headcount_store::WriteSignal;
+use headcount_store::{DrainExtent, WriteSignal};
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Instant;
+use tokio::task::yield_now;
 use tokio::time::sleep_until;
 
 /// Calls the replication engine when something is due, and carries out what it decides.
@@ -49,8 +50,8 @@ impl Ticker {
         ticker
     }
 
-    /// Returns when the engine has something to do. The future may be dropped, and the method
-    /// called again.
+    /// Returns when a tick is due, and meanwhile sends the writes that need none. The future may be
+    /// dropped, and the method called again.
     pub(crate) async fn due(&self) {
         let PeerContext { cluster, node, outlets, .. } = &*self.shared;
         let reached = async |mono_ms: MonoMs| {
@@ -62,13 +63,13 @@ impl Ticker {
             reached(mono_ms).await;
             signal.raised().await;
         };
-        let wake_ms = |engine: &ReplicationEngine| engine.next_wake_ms().min(self.directory_due_ms);
-        let is_due = || wake_ms(&cluster.engine.lock()) <= cluster.mono_ms();
+        let is_due = || self.wake_ms(&cluster.engine.lock()) <= cluster.mono_ms();
         loop {
             let (planned_ms, [limit_ms, update_ms, count_ms]) = {
                 let engine = cluster.engine.lock();
-                outlets.set_planned(wake_ms(&engine));
-                (wake_ms(&engine), Urgency::ALL.map(|it| engine.ticks.drain_ms_for(it)))
+                let planned_ms = self.wake_ms(&engine);
+                outlets.set_planned(planned_ms);
+                (planned_ms, Urgency::ALL.map(|it| engine.ticks.drain_ms_for(it)))
             };
             let written = async {
                 tokio::select! {
@@ -82,13 +83,46 @@ impl Ticker {
             tokio::select! {
                 biased;
                 () = cluster.wake.notified() => return,
-                () = written => return,
+                () = written => if !self.drain().await { return },
                 // A probe that has been sent meanwhile may have postponed the tick.
-                () = reached(planned_ms) => if is_due() { return },
+                () = reached(planned_ms) => if is_due() && !self.drain().await { return },
                 () = cluster.sending_due.notified() => if !self.shared.send_awaited() { return },
                 () = outlets.replanned.notified() => {}
             }
         }
+    }
+
+    fn wake_ms(&self, engine: &ReplicationEngine) -> MonoMs {
+        engine.next_wake_ms().min(self.directory_due_ms)
+    }
+
+    /// Sends the writes so far without a tick. Returns false if a tick is needed.
+    async fn drain(&self) -> bool {
+        let PeerContext { cluster, node, .. } = &*self.shared;
+        let drained_ms = node.keyspace.locks.block_scripts_now().and_then(|beside| {
+            self.shared.engine_with_keys(&beside, |engine, keyspace, now| {
+                engine.ticks.is_drain_due = false;
+                let tick_ms = engine.settings().tick_ms;
+                let is_lone = now.mono_ms < self.wake_ms(engine)
+                    && !engine.logs.is_under_back_pressure()
+                    && engine.ticks.begin_lone_drain(&keyspace.written, tick_ms, now);
+                if is_lone {
+                    cluster.limit_written.lower();
+                    cluster.update_written.lower();
+                    engine.flush(keyspace, DrainExtent::Whole, now);
+                }
+                // Only a tick comes back for keys that the drain has left.
+                let has_left_keys = keyspace.has_dirty() && !keyspace.written.is_raised();
+                (is_lone && !has_left_keys).then_some(now.mono_ms)
+            })
+        });
+        let Some(drained_ms) = drained_ms else { return false };
+        self.shared.follow_up(Cause::Tick);
+        // After a slow drain the next one may be due already, so the connections get their turn.
+        if cluster.mono_ms() > drained_ms {
+            yield_now().await;
+        }
+        true
     }
 
     /// Runs a tick, and returns the addresses to dial and the tunnels to open.
@@ -117,7 +151,7 @@ impl Ticker {
         if shared.node.single_server.is_on() {
             shared.node.tick_single_server();
         }
-        shared.follow_up();
+        shared.follow_up(Cause::Tick);
         // The client that has published them may be gone.
         shared.node.release_messages();
         if self.was_new && !shared.engine(|engine, _| engine.catching_up.is_new()) {

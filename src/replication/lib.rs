@@ -71,12 +71,12 @@ pub use settings::{PageSize, PrimarySettings, ReplicationSettings};
 pub use status::{CounterReport, GarbageStatus, GroupStatus, Health, PeerStatus, Standoff, Status};
 pub use synced::{Lack, MissingNode, SyncedCall, SyncedCalls};
 pub use ticks::{Ticks, Urgency};
-pub use tombstones::{GcRecord, Loss, NotAdmitted};
+pub use tombstones::{BackupMerge, GcRecord, Loss, NotAdmitted};
 pub use wire::{
     BootId, CatchUp, ClientAddress, EncodedFrame, FrameError, FrameReader, FrameWriter, Greeting,
     HEADER_BYTES, HealthReport, KeyCounts, Lineage, MovingKeys, NodeStatistics, Payload,
-    PayloadError, PayloadOrigin, PeerFrame, PeerRefusal, Place, Post, RegionStatistics, Remedy,
-    Resume, Service, Tunnel, Verdict, WorstProblem,
+    PayloadError, PayloadHead, PayloadOrigin, PeerFrame, PeerRefusal, Place, Post,
+    RegionStatistics, Remedy, Resume, Service, Tunnel, Verdict, WorstProblem,
 };
 pub use wire::{
     Contact, Packet, QuorumMessage, SingleServerMessage, SingleServerPacket, batch, handshake,

@@ -2,7 +2,10 @@
 //!
 //! The engine has no regular tick. It sleeps until a deadline, or until something happens. Events
 //! that come in quick succession share a tick, so that a busy node ticks once in `tick_ms`.
-//! Counts for which nobody waits share a tick for longer, because each batch wakes every node.
+//!
+//! Local writes share a drain in the same way. Counts for which nobody waits share one for longer,
+//! because each batch wakes every node. A tick costs more than a drain and its batch do, so a drain
+//! that is all that is due needs no tick of its own ([`Ticks::begin_lone_drain`]).
 //!
 //! Heartbeats and housekeeping are aligned with the wall clock. So the heartbeats of all
 //! peers arrive together, and wake an idle node once instead of once for each peer. The monotonic
@@ -22,6 +25,9 @@ pub(crate) const HOUSEKEEPING_MS: u64 = 1_000;
 /// A tick that is this much later than planned means that the node was stalled. A shorter
 /// stall, with a heartbeat interval before and after it, does not make a peer seem silent.
 const LATE_MS: u64 = 400;
+
+/// A tick follows a local write after this long at the latest.
+const LONE_DRAINS_MS: u64 = 100;
 
 /// How soon peers have to get a write for which no client waits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -89,6 +95,10 @@ pub struct Ticks {
     drains_ms: [MonoMs; 3],
     /// Whether a peer waits for an acknowledgement, for which a tick is due at once.
     pub(crate) has_ack_request: bool,
+    /// Whether a drain is due at once, because the caller is awake anyway.
+    pub is_drain_due: bool,
+    /// Whether some step of a tick has to see each drain.
+    pub(crate) follows_drains: bool,
     /// Whether the caller lowers `Keyspace::written` before each tick, and waits for it afterwards.
     pub(crate) follows_write_signal: bool,
     /// Whether that signal was raised before this tick. A probe may have drained those writes.
@@ -114,6 +124,8 @@ impl Ticks {
             soon_ms: now_ms,
             drains_ms: [now_ms; 3],
             has_ack_request: false,
+            is_drain_due: false,
+            follows_drains: true,
             follows_write_signal: false,
             was_signalled: false,
             woke_ms: now_ms,
@@ -157,15 +169,29 @@ impl Ticks {
     /// tick due when the signal is raised again, by [`Ticks::drain_ms_for`].
     pub fn lower(&mut self, written: &WriteSignal) {
         (self.follows_write_signal, self.was_signalled) = (true, written.is_raised());
+        self.is_drain_due = false;
         written.lower();
     }
 
-    /// Records that the current tick has found writes, which postpones the next such tick.
-    pub(crate) fn pace_drain(&mut self, tick_ms: u64) {
+    /// Lowers the signal of local writes for a drain that takes the place of a tick. Returns false,
+    /// and does nothing, if these writes need a tick.
+    pub fn begin_lone_drain(&mut self, written: &WriteSignal, tick_ms: u64, now: Now) -> bool {
+        let tick_due_ms = self.last_ms + LONE_DRAINS_MS;
+        if self.follows_drains || now.mono_ms >= tick_due_ms {
+            return false;
+        }
+        self.lower(written);
+        self.pace_drain(tick_ms, now.mono_ms);
+        self.wake_by(tick_due_ms);
+        true
+    }
+
+    /// Records that writes are drained now, which postpones the next drain.
+    pub(crate) fn pace_drain(&mut self, tick_ms: u64, now_ms: MonoMs) {
         for (urgency, drain_ms) in Urgency::ALL.into_iter().zip(&mut self.drains_ms) {
             let pause_ms = urgency.pause_ms(tick_ms);
-            let rested_ms = self.last_ms.saturating_sub(pause_ms * (urgency.drains_at_once() - 1));
-            *drain_ms = (*drain_ms).clamp(rested_ms, self.last_ms) + pause_ms;
+            let rested_ms = now_ms.saturating_sub(pause_ms * (urgency.drains_at_once() - 1));
+            *drain_ms = (*drain_ms).clamp(rested_ms, now_ms) + pause_ms;
         }
     }
 
@@ -199,7 +225,7 @@ impl Ticks {
 
     /// When the next tick is due if nothing is written. `is_wanted` acts as [`Ticks::wake_soon`].
     pub(crate) fn due_ms(&self, is_wanted: bool) -> MonoMs {
-        match (self.has_ack_request, is_wanted) {
+        match (self.has_ack_request || self.is_drain_due, is_wanted) {
             (true, _) => self.last_ms,
             (false, true) => self.due_ms.min(self.soon_ms),
             (false, false) => self.due_ms,
@@ -217,13 +243,11 @@ impl Ticks {
         self.drain_ms_for(Urgency::Limit)
     }
 
-    /// Makes a tick due now if counts wait, and their drain is due within `tick_ms` anyway. The
-    /// caller is awake for a peer's batch. So nodes fall into step, and need fewer wake-ups.
+    /// Makes a drain due now if counts wait, and it is due within `tick_ms` anyway. The caller is
+    /// awake for a peer's batch. So nodes fall into step, and need fewer wake-ups.
     pub(crate) fn join_drain(&mut self, written: &WriteSignal, tick_ms: u64, now: Now) {
         let is_near = self.drain_ms_for(Urgency::Count) <= now.mono_ms + tick_ms;
-        if self.follows_write_signal && is_near && written.is_raised() {
-            self.wake_now(now);
-        }
+        self.is_drain_due |= self.follows_write_signal && is_near && written.is_raised();
     }
 
     /// When this node last resumed after a stall. Messages from its peers were still unread then.
@@ -281,7 +305,7 @@ mod tests {
             let pause_ms = ticks.drain_ms_for(urgency).since(now_ms);
             now_ms += pause_ms;
             ticks.begin(Now::new(UnixMs::ZERO, now_ms));
-            ticks.pace_drain(5);
+            ticks.pace_drain(5, now_ms);
             pause_ms
         };
         (0..10).map(|_| drain()).collect()
@@ -317,7 +341,7 @@ mod tests {
         let at = |ms| Now::new(UnixMs::ZERO, MonoMs::new(ms));
         let (mut ticks, written) = (Ticks::new(at(0)), WriteSignal::default());
         ticks.lower(&written);
-        ticks.pace_drain(5);
+        ticks.pace_drain(5, MonoMs::ZERO);
         ticks.plan(MonoMs::NEVER, &ReplicationSettings::for_tests(1));
         let mut is_due = |ms| {
             ticks.join_drain(&written, 5, at(ms));
@@ -326,6 +350,20 @@ mod tests {
         assert!(!is_due(12), "nothing is written");
         written.raise();
         assert_eq!([9, 10].map(is_due), [false, true]);
+    }
+
+    #[test]
+    fn lone_drains_are_paced_and_followed_by_a_tick() {
+        let at = |ms| Now::new(UnixMs::ZERO, MonoMs::new(ms));
+        let (mut ticks, written) = (Ticks::new(at(0)), WriteSignal::default());
+        ticks.plan(MonoMs::NEVER, &ReplicationSettings::for_tests(1));
+        written.raise();
+        assert!(!ticks.begin_lone_drain(&written, 5, at(10)) && written.is_raised());
+        ticks.follows_drains = false;
+        assert!(ticks.begin_lone_drain(&written, 5, at(10)) && !written.is_raised());
+        assert_eq!(ticks.drain_ms_for(Urgency::Count), MonoMs::new(15));
+        assert!(ticks.due_ms(false) <= MonoMs::new(LONE_DRAINS_MS));
+        assert!(!ticks.begin_lone_drain(&written, 5, at(LONE_DRAINS_MS)));
     }
 
     #[test]

@@ -106,12 +106,30 @@ impl<'a> ReplyWriter<'a> {
     /// Writes a bulk string, which may contain any bytes.
     #[inline]
     pub fn bulk(&mut self, bytes: &[u8]) {
-        self.out.reserve(MAX_HEADER_LEN + bytes.len() + CRLF.len());
-        self.length(b'$', bytes.len());
+        self.begin_bulk(bytes.len());
+        self.bulk_piece(bytes);
+        self.end_bulk();
+    }
+
+    /// Begins a bulk string. Pieces of `len` bytes in all and [`Self::end_bulk`] have to follow.
+    #[inline(always)]
+    pub fn begin_bulk(&mut self, len: usize) {
+        self.out.reserve(MAX_HEADER_LEN + len + CRLF.len());
+        self.length(b'$', len);
+    }
+
+    /// Writes the next bytes of a bulk string.
+    #[inline(always)]
+    pub fn bulk_piece(&mut self, bytes: &[u8]) {
         match bytes.len() {
             ..=COPIED_AT_ONCE => self.out.extend_from_slice(bytes),
             _ => self.copy_in_pieces(bytes),
         }
+    }
+
+    /// Ends a bulk string.
+    #[inline(always)]
+    pub fn end_bulk(&mut self) {
         self.out.extend_from_slice(CRLF);
     }
 

@@ -170,8 +170,9 @@ impl Connection<'_> {
         loop {
             let fresh = self.read().await?;
             let mut overrun = self.shared.node.keyspace.locks.held_up_by();
-            let mut stop = self.execute_fresh(fresh);
+            let (mut stop, mut has_shared) = (self.execute_fresh(fresh), false);
             loop {
+                let may_share = !has_shared && self.has_short_round();
                 if self.shared.node.single_server.expects_receipts() {
                     Box::pin(self.await_receipts(Receipts::take())).await;
                 }
@@ -205,12 +206,13 @@ impl Connection<'_> {
                 if needs_disk && !is_primary {
                     self.await_disk().await?;
                 }
-                let has_kept_up = !self.has_unsent();
-                self.send().await?;
                 if matches!(stop, Stop::Starved) {
-                    break;
+                    break self.send().await?;
                 }
-                self.await_next_batch(stop, has_kept_up).await?;
+                has_shared = may_share && !is_primary && self.share_write();
+                if !has_shared {
+                    self.await_next_batch(stop).await?;
+                }
                 if self.session.client.killed() {
                     return Err(End::Ended);
                 }
@@ -223,9 +225,13 @@ impl Connection<'_> {
         }
     }
 
-    /// Waits for whatever has stopped a batch. `has_kept_up` says that the client had taken all
-    /// earlier replies when those of the batch were sent.
-    async fn await_next_batch(&mut self, stop: Stop, has_kept_up: bool) -> Result<(), End> {
+    /// Sends the replies of a batch, and waits for whatever has stopped it.
+    async fn await_next_batch(&mut self, stop: Stop) -> Result<(), End> {
+        let has_kept_up = !self.has_unsent();
+        // WAIT decides itself when to send the replies that precede its own.
+        if !matches!((&stop, &self.session.after), (Stop::After, After::AwaitConfirmed(_))) {
+            self.send().await?;
+        }
         match stop {
             Stop::Starved => {}
             Stop::Full if self.wants_counts() => Box::pin(self.await_counts()).await?,
@@ -315,27 +321,6 @@ impl Connection<'_> {
             self.requests = std::mem::take(requests);
         }
         stop
-    }
-
-    /// Adopts the context of the requests that another node has just forwarded.
-    #[inline]
-    fn take_context(&mut self) {
-        let Some(channel) = self.stream.channel() else { return };
-        let Some((context, account)) = channel.take_context() else { return };
-        let session = &mut self.session;
-        session.select(context.db);
-        session.set_protocol(if context.is_resp3 { Protocol::Resp3 } else { Protocol::Resp2 });
-        (session.modes.no_touch, session.forwarding.is_mixed) =
-            (context.no_touch, context.is_mixed);
-        session.set_remembering(channel.remembers());
-        (session.forwarding.hops, session.forwarding.origin) = (context.hops, channel.origin);
-        session.forwarding.pop_ticket = channel.ticket();
-        if let Some(account) = account {
-            session.account = account;
-        }
-        if !context.keeps_watch {
-            session.unwatch(&self.shared.node.keyspace);
-        }
     }
 
     /// Executes requests that an earlier batch has left.

@@ -4,3 +4,4 @@ mod heartbeats;
 pub mod laws;
 mod long_lists;
 mod packed_collections;
+mod packed_tombstones;

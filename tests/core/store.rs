@@ -19,6 +19,7 @@ mod loading;
 mod long_strings;
 mod member_expiry;
 mod member_races;
+mod overlay_cells;
 mod pop_records;
 mod queue_bounds;
 mod recorded_counts;

@@ -229,6 +229,28 @@ impl Peer {
     }
 }
 
+/// A round leaves the fingerprint of a counter unstored, and the increments have to recover it.
+#[test]
+fn the_digests_follow_the_first_increments_after_a_round() {
+    check(|| {
+        let keyspace = Arc::new(Keyspace::new(2, ME, ChangeHistory::Replicated, NOW_MS));
+        let mut peer = Peer::default();
+        let mut check_digest = |keyspace: &Keyspace| {
+            peer.hear(keyspace);
+            let fingerprint = peer.0[&(0, b"k".to_vec())].fingerprint(b"k", NOW_MS);
+            assert_eq!(keyspace.digests().root(0), fingerprint);
+        };
+        add(&keyspace, b"k", 1, NOW_MS);
+        check_digest(&keyspace);
+        let count = |by: i64| {
+            let keyspace = Arc::clone(&keyspace);
+            Box::new(move || add(&keyspace, b"k", by, NOW_MS)) as Box<dyn FnOnce() -> i64 + Send>
+        };
+        in_threads(vec![count(2), count(4), count(-1)]);
+        check_digest(&keyspace);
+    });
+}
+
 #[test]
 fn no_change_escapes_the_drains() {
     check(|| {

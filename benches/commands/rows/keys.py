@@ -30,6 +30,7 @@ FAMILIES = [
         "COPY h:{k} new:{n}; UNLINK new:{n}",
         f"RESTORE new:{{n}} 0 {DUMPED}; DEL new:{{n}}",
         f"RESTORE-ASKING new:{{n}} 0 {DUMPED}; DEL new:{{n}}",
+        Job(f"BACKUP.LOAD new:{{n}} 0 {DUMPED}; DEL new:{{n}}", redis=f"RESTORE new:{{n}} 0 {DUMPED}; DEL new:{{n}}"),
         alone("COPY h:{k} new DB 1; SELECT 1; FLUSHDB; SELECT 0"),
     ]),
     # An item is a key here.

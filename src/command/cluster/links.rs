@@ -6,6 +6,7 @@ use super::{ADMINISTRATION, BASE, gets_tls_ports, long_id, status};
 use crate::table::{Command, Flags};
 use crate::{Call, CommandError};
 use headcount_base::NodeId;
+use headcount_replication::Status;
 
 pub(crate) const LINKS: Command = Command {
     name: "links",
@@ -85,13 +86,14 @@ fn links(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 
 /// Always 0: the failure detector keeps no reports. CLUSTER NODES shows suspected nodes.
 fn count_failure_reports(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
-    known_node(call)?;
+    known_node(&status(call)?, &call.args[2])?;
     call.reply.integer(0);
     Ok(())
 }
 
 fn replicas(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
-    let (node, status) = (known_node(call)?, status(call)?);
+    let status = status(call)?;
+    let node = known_node(&status, &call.args[2])?;
     let lines = lines(&status, gets_tls_ports(call), call.now_ms());
     if lines.iter().all(|line| line.primary != node) {
         return Err(CommandError::fixed("ERR The specified node is not a master"));
@@ -103,8 +105,7 @@ fn replicas(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     Ok(())
 }
 
-fn known_node(call: &Call<'_, '_>) -> Result<NodeId, CommandError> {
-    let (status, word) = (status(call)?, &call.args[2]);
+fn known_node(status: &Status, word: &[u8]) -> Result<NodeId, CommandError> {
     let is_known =
         |node: &NodeId| *node == status.node || status.peers.iter().any(|peer| peer.node == *node);
     node_id(word).filter(is_known).ok_or_else(|| {

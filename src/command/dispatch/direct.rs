@@ -148,7 +148,12 @@ impl Batch<'_, '_> {
     }
 
     /// Prefetches the keys of the next requests, up to two of each, unless that has been done.
-    fn load<'a>(&self, db: u16, plan: &mut Plan, requests: impl Iterator<Item = Args<'a>>) {
+    pub(crate) fn load<'a>(
+        &self,
+        db: u16,
+        plan: &mut Plan,
+        requests: impl Iterator<Item = Args<'a>>,
+    ) {
         if plan.next < plan.loaded {
             return;
         }

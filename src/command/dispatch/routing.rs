@@ -426,6 +426,7 @@ fn add_split(
     let merge = match split {
         Split::Sum => Merge::Sum,
         Split::Values => Merge::Values(sources),
+        Split::Triples => Merge::Results(sources),
         Split::Pairs => Merge::Alike(Needs::All),
     };
     Some(Parts::Several(Box::new((parts, merge))))

@@ -13,8 +13,10 @@ use super::table::{Command, CommandGroup, Flags, KeySpec, Route};
 use crate::{Call, CommandError};
 use headcount_base::derived_key::is_recordable;
 use headcount_resp::Protocol;
+use headcount_store::HistoryExtent;
 use points::{Point, Reading};
 use query::{HistoryQuery, unsupported};
+use std::fmt::Write;
 
 const NO_PREFIX: CommandError =
     CommandError::fixed("ERR TSDB: the key has no history, because it is below no history-prefix");
@@ -63,8 +65,13 @@ fn get(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
         return Err(unsupported("option", option, ""));
     }
     let latest = HistoryQuery { count: 1, is_reversed: true, ..HistoryQuery::MINUTES };
-    match read(call, &latest)?.pop() {
-        Some(point) => reply_point(call, point),
+    let mut points = read(call, &latest, HistoryExtent::LatestMinute).unwrap_or_default();
+    // Only the whole history has the minutes before an empty one, and the reason for an error.
+    if points.is_empty() {
+        points = read(call, &latest, HistoryExtent::Whole)?;
+    }
+    match points.first() {
+        Some(point) => reply_point(call, point, &mut String::new()),
         None => call.reply.array(0),
     }
     Ok(())
@@ -72,27 +79,34 @@ fn get(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 
 fn range(call: &mut Call<'_, '_>, is_reversed: bool) -> Result<(), CommandError> {
     let query = HistoryQuery::parse(call.args.from(2), is_reversed)?;
-    let points = read(call, &query)?;
+    let points = read(call, &query, HistoryExtent::Whole)?;
     call.reply.array(points.len());
-    points.into_iter().for_each(|point| reply_point(call, point));
+    let mut digits = String::new();
+    points.iter().for_each(|point| reply_point(call, point, &mut digits));
     Ok(())
 }
 
-fn read(call: &mut Call<'_, '_>, query: &HistoryQuery) -> Result<Vec<Point>, CommandError> {
+fn read(
+    call: &mut Call<'_, '_>,
+    query: &HistoryQuery,
+    extent: HistoryExtent,
+) -> Result<Vec<Point>, CommandError> {
     let key = call.key(1);
     let rules = call.node.keyspace.recording.rules().filter(|it| it.has_history(key.name));
     let rules = rules.ok_or(if is_recordable(key.name) { NO_PREFIX } else { NEVER_RECORDED })?;
-    let history = call.keys.history().read(key, rules)?;
+    let history = call.keys.history().read_part(key, rules, extent)?;
     let aggregation = series::choose(call, key, &history, query.aggregation)?;
     Reading::new(&history, query, aggregation, &rules.history_zone).points(call.keys.now_ms())
 }
 
-fn reply_point(call: &mut Call<'_, '_>, (start_ms, value): Point) {
+/// Writes a point. `digits` is a buffer that all points of a reply share.
+fn reply_point(call: &mut Call<'_, '_>, (start_ms, value): &Point, digits: &mut String) {
     call.reply.array(2);
-    call.reply.integer(start_ms as i64);
-    let value = value.map(|value| value.to_string());
+    call.reply.integer(*start_ms as i64);
+    digits.clear();
+    let value = value.as_ref().and_then(|value| write!(digits, "{value}").ok());
     match call.reply.protocol() {
-        Protocol::Resp2 => call.reply.simple(value.as_deref().unwrap_or("NaN")),
-        Protocol::Resp3 => call.reply.long_double(value.as_deref().unwrap_or("nan")),
+        Protocol::Resp2 => call.reply.simple(value.map_or("NaN", |()| digits)),
+        Protocol::Resp3 => call.reply.long_double(value.map_or("nan", |()| digits)),
     }
 }

@@ -31,7 +31,7 @@ pub(super) struct Reading<'a> {
 /// The value of a counter whose sums add up to it. Then nothing but increments has changed it, and
 /// the sums tell its value at any earlier time.
 pub(super) fn counted_value(history: &KeyHistory) -> Option<&Decimal> {
-    history.value.as_ref().filter(|it| **it == total(history.sums.at(Resolution::Day).values()))
+    history.value.as_ref().filter(|it| **it == total(history.sums.at(Resolution::Day)))
 }
 
 impl<'a> Reading<'a> {
@@ -56,7 +56,7 @@ impl<'a> Reading<'a> {
         if self.aggregation == Aggregation::Max {
             self.add_values_of_counter(&mut selection, now_ms)?;
         }
-        selection.buckets.retain(|_, value| !value.is_zero());
+        selection.buckets.retain(|(_, value)| !value.is_zero());
         let mut points = match self.query.reports_empty {
             true => self.with_empty(&selection)?,
             false => selection.buckets.iter().map(|(ms, it)| (*ms, Some(it.clone()))).collect(),
@@ -130,9 +130,9 @@ impl<'a> Reading<'a> {
             peaks.note_gap(grid, sums.known_from_ms);
             peaks.has_wrong_bounds |= sums.has_wrong_bounds;
         }
-        sums.buckets.retain(|start_ms, _| *start_ms >= peaks.known_from_ms);
-        let mut level = value - &total(sums.buckets.values().chain(later.buckets.values()));
-        let first_ms = sums.buckets.keys().next().copied().unwrap_or(END_MS);
+        sums.buckets.retain(|(start_ms, _)| *start_ms >= peaks.known_from_ms);
+        let mut level = value - &total(sums.buckets.iter().chain(&later.buckets));
+        let first_ms = sums.buckets.first().map_or(END_MS, |(start_ms, _)| *start_ms);
         let start_ms = match (level.is_zero(), self.query.from_ms) {
             (true, _) => first_ms,
             (false, 0) => first_ms.min(history.kept_from_ms[grid.unit() as usize]),
@@ -140,10 +140,14 @@ impl<'a> Reading<'a> {
         };
         let end_ms = range.end_ms.min(now_ms + 1);
         let start_ms = start_ms.max(peaks.known_from_ms);
+        // The stored peaks are put back in their turn, so that each bucket is added at the end.
+        let mut stored = std::mem::take(&mut peaks.buckets).into_iter().peekable();
         for start_ms in self.starts_in(Period { start_ms, end_ms })? {
-            sums.buckets.get(&start_ms).into_iter().for_each(|sum| level += sum);
-            Aggregation::Max.include(peaks.buckets.entry(start_ms).or_default(), &level);
+            sums.get(start_ms).into_iter().for_each(|sum| level += sum);
+            peaks.buckets.extend(std::iter::from_fn(|| stored.next_if(|it| it.0 <= start_ms)));
+            peaks.include(Aggregation::Max, start_ms, &level);
         }
+        peaks.buckets.extend(stored);
         Ok(())
     }
 
@@ -154,13 +158,12 @@ impl<'a> Reading<'a> {
         let start_ms = self.grid.bucket_at(since_ms).start_ms;
         let earlier = |resolution| {
             let sums = self.history.sums.at(resolution).iter();
-            total(sums.take_while(|(it, _)| it.end_ms <= since_ms).map(|(_, sum)| sum))
+            total(sums.take_while(|(it, _)| it.end_ms <= since_ms))
         };
         let is_exceeded =
             |peak: &Decimal| Resolution::ALL.into_iter().any(|it| earlier(it) > *peak);
         let first_ms = self.range.start_ms.max(start_ms);
-        let end_ms = if first_ms < since_ms && peaks.buckets.get(&start_ms).is_none_or(is_exceeded)
-        {
+        let end_ms = if first_ms < since_ms && peaks.get(start_ms).is_none_or(is_exceeded) {
             since_ms
         } else {
             start_ms
@@ -178,21 +181,21 @@ impl<'a> Reading<'a> {
         let (buckets, range) = (&selection.buckets, self.range);
         let start_ms = match self.has_stored(self.aggregation, |it| it.end_ms <= range.start_ms) {
             true => Some(range.start_ms.max(selection.known_from_ms)),
-            false => buckets.keys().next().copied(),
+            false => buckets.first().map(|(start_ms, _)| *start_ms),
         };
         let end_ms = match self.has_stored(self.aggregation, |it| it.start_ms >= range.end_ms) {
             true => Some(range.end_ms),
-            false => buckets.keys().next_back().map(|start_ms| start_ms + 1),
+            false => buckets.last().map(|(start_ms, _)| start_ms + 1),
         };
         let (Some(start_ms), Some(end_ms)) = (start_ms, end_ms) else { return Ok(Vec::new()) };
         let empty = (self.aggregation == Aggregation::Sum).then(Decimal::default);
-        let point = |ms| (ms, buckets.get(&ms).or(empty.as_ref()).cloned());
+        let point = |ms| (ms, selection.get(ms).or(empty.as_ref()).cloned());
         Ok(self.starts_in(Period { start_ms, end_ms })?.into_iter().map(point).collect())
     }
 
     fn has_stored(&self, aggregation: Aggregation, is_wanted: impl Fn(&Period) -> bool) -> bool {
         let series = self.history.series(aggregation);
-        Resolution::ALL.into_iter().any(|it| series.at(it).keys().any(&is_wanted))
+        Resolution::ALL.into_iter().any(|it| series.at(it).iter().any(|(it, _)| is_wanted(it)))
     }
 
     fn starts_in(&self, period: Period) -> Result<Vec<u64>, CommandError> {
@@ -202,8 +205,8 @@ impl<'a> Reading<'a> {
     }
 }
 
-fn total<'v>(values: impl Iterator<Item = &'v Decimal>) -> Decimal {
+fn total<'v, T: 'v>(buckets: impl IntoIterator<Item = &'v (T, Decimal)>) -> Decimal {
     let mut total = Decimal::default();
-    values.for_each(|value| total += value);
+    buckets.into_iter().for_each(|(_, value)| total += value);
     total
 }

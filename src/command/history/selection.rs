@@ -7,13 +7,13 @@
 use super::grid::Grid;
 use headcount_base::decimal::Decimal;
 use headcount_store::{Aggregation, KeyHistory, Period, Resolution};
-use std::collections::BTreeMap;
+use smallvec::SmallVec;
 
 /// The buckets of a range.
 #[derive(Debug, Default)]
 pub(super) struct Selection {
-    /// The values by the starts of their buckets, from `known_from_ms` on.
-    pub(super) buckets: BTreeMap<u64, Decimal>,
+    /// The start and the value of each bucket from `known_from_ms` on, in the order of time.
+    pub(super) buckets: Vec<(u64, Decimal)>,
     /// The start of the first bucket after the last gap; 0 if there is no gap.
     pub(super) known_from_ms: u64,
     /// Whether a gap is in times for which buckets of this length are kept, and so is due to the
@@ -26,7 +26,7 @@ pub(super) struct Selection {
 /// Stored buckets of one resolution that overlap each other. Days do so after a change of the zone.
 struct Span<'h> {
     period: Period,
-    parts: Vec<(Period, &'h Decimal)>,
+    parts: SmallVec<&'h (Period, Decimal), 1>,
 }
 
 struct Selector<'h> {
@@ -35,6 +35,8 @@ struct Selector<'h> {
     grid: Grid<'h>,
     /// Whether even a day that fits is replaced by its hours, if those are kept.
     prefers_hours: bool,
+    /// The bucket of the grid that was last needed.
+    bucket: Period,
     selection: Selection,
 }
 
@@ -46,8 +48,9 @@ impl Selection {
         range: Period,
     ) -> Selection {
         let select = |prefers_hours| {
-            let selection = Selection::default();
-            let mut selector = Selector { history, aggregation, grid, prefers_hours, selection };
+            let (bucket, selection) = (Period { start_ms: 0, end_ms: 0 }, Selection::default());
+            let mut selector =
+                Selector { history, aggregation, grid, prefers_hours, bucket, selection };
             selector.select(Resolution::Day, range, &[range]);
             selector.selection
         };
@@ -62,7 +65,33 @@ impl Selection {
     /// Notes that nothing is known before a Unix time.
     pub(super) fn note_gap(&mut self, grid: Grid<'_>, end_ms: u64) {
         self.known_from_ms = self.known_from_ms.max(grid.bound_from(end_ms));
-        self.buckets = self.buckets.split_off(&self.known_from_ms);
+        self.buckets.drain(..self.position_of(self.known_from_ms));
+    }
+
+    /// The value of the bucket that begins at a Unix time.
+    pub(super) fn get(&self, start_ms: u64) -> Option<&Decimal> {
+        let next = self.buckets.get(self.position_of(start_ms));
+        next.filter(|(ms, _)| *ms == start_ms).map(|(_, value)| value)
+    }
+
+    /// Includes a value in the bucket that begins at a Unix time.
+    pub(super) fn include(&mut self, aggregation: Aggregation, start_ms: u64, value: &Decimal) {
+        let at = self.position_of(start_ms);
+        if self.buckets.get(at).is_none_or(|(ms, _)| *ms != start_ms) {
+            self.buckets.insert(at, (start_ms, Decimal::default()));
+        }
+        aggregation.include(&mut self.buckets[at].1, value);
+    }
+
+    /// The number of buckets that begin before a Unix time.
+    fn position_of(&self, start_ms: u64) -> usize {
+        // Buckets are nearly always added in the order of time.
+        match self.buckets.last() {
+            Some((last_ms, _)) if *last_ms <= start_ms => {
+                self.buckets.len() - usize::from(*last_ms == start_ms)
+            }
+            _ => self.buckets.partition_point(|(ms, _)| *ms < start_ms),
+        }
     }
 }
 
@@ -73,11 +102,12 @@ impl<'h> Selector<'h> {
         let (mut start_ms, mut unfit) = (window.start_ms, Vec::new());
         for span in self.spans(resolution, window) {
             let inside = common(span.period, window);
-            let fits = |(it, _): &(Period, _)| self.grid.bucket_at(it.start_ms).end_ms >= it.end_ms;
+            let fits =
+                span.parts.iter().all(|(it, _)| self.bucket_at(it.start_ms).end_ms >= it.end_ms);
             let is_replaced = self.prefers_hours
                 && resolution == Resolution::Day
                 && span.period.start_ms >= self.history.kept_from_ms[Resolution::Hour as usize];
-            if inside == span.period && span.parts.iter().all(fits) && !is_replaced {
+            if inside == span.period && fits && !is_replaced {
                 self.split(resolution, Period { start_ms, end_ms: inside.start_ms }, &unfit);
                 self.take(&span);
                 (start_ms, unfit) = (inside.end_ms, Vec::new());
@@ -95,12 +125,18 @@ impl<'h> Selector<'h> {
         }
     }
 
+    fn bucket_at(&mut self, at_ms: u64) -> Period {
+        if !(self.bucket.start_ms..self.bucket.end_ms).contains(&at_ms) {
+            self.bucket = self.grid.bucket_at(at_ms);
+        }
+        self.bucket
+    }
+
     fn take(&mut self, span: &Span<'_>) {
         for (period, value) in &span.parts {
-            let start_ms = self.grid.bucket_at(period.start_ms).start_ms;
+            let start_ms = self.bucket_at(period.start_ms).start_ms;
             if start_ms >= self.selection.known_from_ms {
-                self.aggregation
-                    .include(self.selection.buckets.entry(start_ms).or_default(), value);
+                self.selection.include(self.aggregation, start_ms, value);
             }
         }
     }
@@ -125,12 +161,12 @@ impl<'h> Selector<'h> {
     /// Whether the finer buckets of a span were removed under a shorter retention than the present.
     fn has_lost_parts(&self, finer: Resolution, span: &Span<'_>) -> bool {
         let stored = self.history.series(self.aggregation).at(finer);
-        if stored.keys().next().is_some_and(|oldest| oldest.start_ms <= span.period.start_ms) {
+        if stored.first().is_some_and(|(oldest, _)| oldest.start_ms <= span.period.start_ms) {
             return false;
         }
         let parts = || stored.iter().take_while(|(it, _)| it.start_ms < span.period.end_ms);
         let is_nested = parts().all(|(it, _)| it.end_ms <= span.period.end_ms);
-        let whole = self.combine(span.parts.iter().map(|(_, value)| *value));
+        let whole = self.combine(span.parts.iter().map(|(_, value)| value));
         is_nested && whole != self.combine(parts().map(|(_, value)| value))
     }
 
@@ -141,23 +177,27 @@ impl<'h> Selector<'h> {
     }
 
     /// The stored buckets that overlap a window, in the order of time.
-    fn spans(&self, resolution: Resolution, window: Period) -> Vec<Span<'h>> {
+    fn spans(
+        &self,
+        resolution: Resolution,
+        window: Period,
+    ) -> impl Iterator<Item = Span<'h>> + use<'h> {
         // A local day can be longer than 24 hours.
         let reach_ms = resolution.length_ms() * if resolution == Resolution::Day { 3 } else { 1 };
-        let first = Period { start_ms: window.start_ms.saturating_sub(reach_ms), end_ms: 0 };
-        let stored = self.history.series(self.aggregation).at(resolution).range(first..);
-        let stored = stored.take_while(|(it, _)| it.start_ms < window.end_ms);
-        let mut spans: Vec<Span<'h>> = Vec::new();
-        for (&period, value) in stored.filter(|(it, _)| overlap(**it, window)) {
-            match spans.last_mut().filter(|last| overlap(last.period, period)) {
-                Some(last) => {
-                    last.period.end_ms = last.period.end_ms.max(period.end_ms);
-                    last.parts.push((period, value));
-                }
-                None => spans.push(Span { period, parts: vec![(period, value)] }),
+        let first_ms = window.start_ms.saturating_sub(reach_ms);
+        let stored = self.history.series(self.aggregation).at(resolution);
+        let stored = stored[stored.partition_point(|(it, _)| it.start_ms < first_ms)..].iter();
+        let stored = stored.take_while(move |(it, _)| it.start_ms < window.end_ms);
+        let mut stored = stored.filter(move |(it, _)| overlap(*it, window)).peekable();
+        std::iter::from_fn(move || {
+            let first = stored.next()?;
+            let mut span = Span { period: first.0, parts: SmallVec::from([first]) };
+            while let Some(next) = stored.next_if(|(it, _)| overlap(span.period, *it)) {
+                span.period.end_ms = span.period.end_ms.max(next.0.end_ms);
+                span.parts.push(next);
             }
-        }
-        spans
+            Some(span)
+        })
     }
 }
 

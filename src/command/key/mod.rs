@@ -51,6 +51,7 @@ pub(crate) const ROWS: &[Command] = &[
     dump::DUMP,
     restore::RESTORE,
     restore::RESTORE_ASKING,
+    restore::BACKUP_LOAD,
     database::SELECT,
     database::SWAPDB,
     database::FLUSHDB,

@@ -4,7 +4,7 @@ use super::restore::BAD_FORMAT;
 use crate::CommandError;
 use headcount_crdt::{DecodedState, Kind, StreamPart, validate_part};
 use headcount_rdb::{read_payload, state_in, write_payload};
-use headcount_replication::{Payload, PayloadError};
+use headcount_replication::{Payload, PayloadError, PayloadHead};
 use headcount_store::Value;
 use std::borrow::Cow;
 
@@ -51,18 +51,20 @@ pub(crate) fn encoded_state(payload: &[u8]) -> Cow<'_, [u8]> {
 
 /// Reads an [`encoded_state`]. Fails if the bytes are damaged, or contain no state that this
 /// version can read.
-pub(crate) fn read_state(encoded: &[u8]) -> Result<Payload<DecodedState<'_>>, PayloadError> {
-    let mut opened = Payload::decode_shape(encoded)?;
+pub(crate) fn read_state(
+    encoded: &[u8],
+) -> Result<(PayloadHead<'_>, DecodedState<'_>), PayloadError> {
+    let (head, mut state) = Payload::decode_state(encoded)?;
     // A stream is validated, and so merged, as a whole key.
-    if matches!(&opened.state, DecodedState::Members(.., it) if it.kind() == Kind::Stream) {
-        opened = opened.map(|state| state.into_key().into());
+    if matches!(&state, DecodedState::Members(.., it) if it.kind() == Kind::Stream) {
+        state = state.into_key().into();
     }
-    if let DecodedState::Key(key) = &opened.state {
+    if let DecodedState::Key(key) = &state {
         for stream in key.generations().iter().filter_map(|it| it.members::<StreamPart>()) {
             stream.validate()?;
         }
     }
-    Ok(opened)
+    Ok((head, state))
 }
 
 /// Encodes a value for DUMP. Redis and Valkey restore it without the deadlines of its members;

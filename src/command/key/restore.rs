@@ -1,16 +1,16 @@
-//! RESTORE and RESTORE-ASKING: create a key from the payload of DUMP.
+//! RESTORE, RESTORE-ASKING and BACKUP.LOAD: create keys from the payloads of DUMP.
 
 use super::redis_payload;
 use crate::shared::payload_checks::check_not_ahead;
-use crate::table::{Command, Flags, KeySpec, Route};
+use crate::table::{Command, Flags, KeyPositions, KeySpec, Route, Split};
 use crate::{Args, Call, CommandError};
 use headcount_base::Replica;
 use headcount_base::number::parse_i64;
 use headcount_crdt::DecodedState;
 use headcount_node::clock::unix_ms;
-use headcount_replication::{Loss, NotAdmitted, Payload, PayloadError};
+use headcount_replication::{BackupMerge, Loss, NotAdmitted, Payload, PayloadError};
 use headcount_resp::KnownError;
-use headcount_store::{EventClasses, KeyRef, NotMerged, Value};
+use headcount_store::{EventClasses, ExportedValue, KeyRef, NotMerged, Value};
 
 pub(crate) const RESTORE: Command = Command {
     name: "restore",
@@ -33,6 +33,22 @@ pub(crate) const RESTORE_ASKING: Command = Command {
     since: "3.0.0",
     summary: "RESTORE as cluster nodes send it while a slot moves.",
     ..RESTORE
+};
+
+pub(crate) const BACKUP_LOAD: Command = Command {
+    name: "backup.load",
+    arity: -4,
+    flags: RESTORE.flags,
+    keys: &[KeySpec {
+        place: KeyPositions::Range { first: 1, last: -1, step: 3 },
+        access: &["OW", "update"],
+    }],
+    since: "headcount 0.6",
+    summary: "Restores several keys, and tells what has happened to each. `headcount restore` sends it.",
+    complexity: "O(N) for values of N bytes",
+    syntax: "key mode payload [key mode payload ...]",
+    run: load,
+    ..Command::routed(Route::Split(Split::Triples))
 };
 
 const LARGE_BYTES: usize = 128 * 1024;
@@ -108,32 +124,89 @@ impl RestoreKeyOptions {
 }
 
 fn restore(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
-    // The script thread reads large payloads, because the other clients of this thread would wait.
-    if call.args[3].len() > LARGE_BYTES && call.session.can_repeat() {
-        return Err(CommandError::Heavy);
-    }
+    check_size(call)?;
     let options = RestoreKeyOptions::parse(call.args.from(4))?;
-    // The time is noted again afterwards, because a large key can take longer than the pause
-    // that ends a restore.
-    let (recording, name) = (&call.node.keyspace.recording, call.key(1).name);
-    let holds_events = recording.begins_restore(name) || recording.is_restoring(call.now_ms());
-    let note = || holds_events.then(|| recording.note_restore(unix_ms()));
-    note();
-    let result = restore_key(call, options);
-    note();
-    result.inspect(|()| recording.note_restored_key(name, unix_ms()))
+    if options.merge && call.integer(2)? != 0 {
+        return Err(MERGED_TTL);
+    }
+    restore_at(call, (1, call.key(1)), options, &mut None)?;
+    call.reply.ok();
+    Ok(())
 }
 
-fn restore_key(call: &mut Call<'_, '_>, options: RestoreKeyOptions) -> Result<(), CommandError> {
-    if options.merge {
-        return merge(call, options.loss);
+/// Implements BACKUP.LOAD. The result for a key is 1 if it is new, 0 if it has existed, -1 if it is
+/// missing afterwards, or the error of RESTORE.
+fn load(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
+    if call.args.len() % 3 != 1 {
+        return Err(CommandError::arity(BACKUP_LOAD.name));
     }
-    let key = call.key(1);
+    check_size(call)?;
+    call.reply.array(call.args.len() / 3);
+    let mut last = None;
+    for at in (1..call.args.len()).step_by(3) {
+        let (key, mode, none) = (call.key(at), &call.args[at + 1], RestoreKeyOptions::default());
+        let options = if mode.eq_ignore_ascii_case(b"merge") {
+            RestoreKeyOptions { merge: true, ..none }
+        } else if mode.eq_ignore_ascii_case(b"lost") {
+            RestoreKeyOptions { merge: true, loss: Loss::Stated, ..none }
+        } else {
+            RestoreKeyOptions { replace: true, absolute: true, ..none }
+        };
+        let has_existed = call.keys.exists(key)?;
+        match restore_at(call, (at, key), options, &mut last) {
+            Ok(()) if call.keys.exists(key)? => call.reply.integer((!has_existed).into()),
+            Ok(()) => call.reply.integer(-1),
+            Err(CommandError::Reply(text)) => call.reply.error(&text),
+            Err(other) => return Err(other),
+        }
+        if call.keys.take_changed() {
+            call.thread_stats.changed();
+        }
+    }
+    Ok(())
+}
+
+/// Leaves large payloads to the script thread, because the other clients of this one would wait.
+fn check_size(call: &Call<'_, '_>) -> Result<(), CommandError> {
+    let is_heavy = call.args.bytes() > LARGE_BYTES && call.session.can_repeat();
+    if is_heavy { Err(CommandError::Heavy) } else { Ok(()) }
+}
+
+/// Restores the key that is the argument `at`. Its TTL and its payload follow it.
+fn restore_at<'k>(
+    call: &mut Call<'_, 'k>,
+    (at, key): (usize, KeyRef<'_>),
+    options: RestoreKeyOptions,
+    last: &mut Option<LastMerge<'k>>,
+) -> Result<(), CommandError> {
+    // The time is noted again afterwards, because a large key can take longer than the pause
+    // that ends a restore.
+    let recording = &call.node.keyspace.recording;
+    let holds_events = recording.begins_restore(key.name) || recording.is_restoring(call.now_ms());
+    let note = || holds_events.then(|| recording.note_restore(unix_ms()));
+    note();
+    let result = match options.merge {
+        true => merge(call, (at, key), options.loss, last)
+            .inspect(|()| call.keys.notify(EventClasses::GENERIC, "restore", key)),
+        false => write(call, (at, key), options),
+    };
+    note();
+    result.inspect(|()| recording.note_restored_key(key.name, unix_ms))
+}
+
+/// Writes the visible value of a payload as a new one.
+fn write(
+    call: &mut Call<'_, '_>,
+    (at, key): (usize, KeyRef<'_>),
+    options: RestoreKeyOptions,
+) -> Result<(), CommandError> {
     if !options.replace && call.keys.exists(key)? {
         return Err(BUSY);
     }
-    let ttl_ms = u64::try_from(call.integer(2)?).map_err(|_| INVALID_TTL)?;
-    let dumped = Dumped::open(&call.args[3])?;
+    let ttl_ms = u64::try_from(call.integer(at + 1)?).map_err(|_| INVALID_TTL)?;
+    let bytes = call.args.get(at + 2).unwrap_or_default();
+    let encoded = redis_payload::encoded_state(bytes);
+    let dumped = Dumped::open(bytes, &encoded)?;
     // A group that has lost its data has to see the counts that are overwritten. Otherwise they
     // would be added when a lost node returns, or when the backup is merged, too.
     if let Dumped::Payload(payload) = &dumped
@@ -141,7 +214,7 @@ fn restore_key(call: &mut Call<'_, '_>, options: RestoreKeyOptions) -> Result<()
         && call.node.engine().is_some_and(|it| it.collected.has_lost(payload, Loss::Unstated))
     {
         // A payload that cannot be merged still overwrites the key.
-        let _ = merge_payload(call, Payload::clone(payload).map(Into::into), Loss::Unstated);
+        let _ = merge(call, (at, key), Loss::Unstated, &mut None);
     }
     let from_ms = if options.absolute { 0 } else { call.now_ms() };
     let expires_at_ms = (ttl_ms > 0).then(|| from_ms.saturating_add(ttl_ms));
@@ -157,22 +230,22 @@ fn restore_key(call: &mut Call<'_, '_>, options: RestoreKeyOptions) -> Result<()
             call.keys.usage().set_frequency(key, frequency)?;
         }
     }
-    call.reply.ok();
     Ok(())
 }
 
 /// A deserialized payload.
-enum Dumped {
+enum Dumped<'a> {
     /// The CRDT state from a payload of Headcount, with the contribution of each node.
-    Payload(Box<Payload>),
+    Payload(Box<Payload<DecodedState<'a>>>),
     /// A value from Redis or Valkey.
     Value(Value),
 }
 
-impl Dumped {
-    fn open(bytes: &[u8]) -> Result<Dumped, CommandError> {
-        let encoded = redis_payload::encoded_state(bytes);
-        match redis_payload::read_state(&encoded).map(|it| it.map(DecodedState::into_key)) {
+impl<'a> Dumped<'a> {
+    /// Reads a payload, whose [`redis_payload::encoded_state`] is `encoded`.
+    fn open(bytes: &[u8], encoded: &'a [u8]) -> Result<Dumped<'a>, CommandError> {
+        let read = redis_payload::read_state(encoded);
+        match read.and_then(|(head, state)| Ok(head.decode()?.map(|()| state))) {
             Ok(payload) => Ok(Dumped::Payload(Box::new(payload))),
             Err(PayloadError::Malformed(_)) => Err(BAD_FORMAT),
             // The value in Redis's format is read even if a newer version has written the state.
@@ -200,34 +273,42 @@ impl Dumped {
 
 /// Returns the value in a payload; `None` if all of it has expired.
 pub(super) fn value_in(bytes: &[u8], name: &[u8]) -> Result<Option<Value>, CommandError> {
-    Ok(match Dumped::open(bytes)? {
-        Dumped::Payload(payload) => Value::of_state(name, payload.state, payload.read_ms.get()),
+    Ok(match Dumped::open(bytes, &redis_payload::encoded_state(bytes))? {
+        Dumped::Payload(payload) => {
+            ExportedValue::of_decoded(name, payload.state, payload.read_ms.get()).map(|it| it.value)
+        }
         Dumped::Value(value) => Some(value),
     })
 }
 
-/// Implements RESTORE … MERGE: merges the CRDT state in the payload, with the contributions of all
-/// nodes. Merging is idempotent, so repeating the command is harmless.
-fn merge(call: &mut Call<'_, '_>, loss: Loss) -> Result<(), CommandError> {
-    if call.integer(2)? != 0 {
-        return Err(MERGED_TTL);
-    }
-    let encoded = redis_payload::encoded_state(call.args.get(3).unwrap_or_default());
-    merge_payload(call, checked(redis_payload::read_state(&encoded))?, loss)?;
-    call.keys.notify(EventClasses::GENERIC, "restore", call.key(1));
-    call.reply.ok();
-    Ok(())
+/// The merge of a command's last payload. The next payload usually has the same head, which is
+/// then neither decoded nor admitted again.
+struct LastMerge<'k> {
+    head: Vec<u8>,
+    loss: Loss,
+    merge: BackupMerge<'k>,
 }
 
-fn merge_payload(
-    call: &mut Call<'_, '_>,
-    payload: Payload<DecodedState<'_>>,
+/// Implements RESTORE … MERGE: merges the CRDT state in the payload, with the contributions of all
+/// nodes. Merging is idempotent, so repeating the command is harmless.
+fn merge<'k>(
+    call: &mut Call<'_, 'k>,
+    (at, key): (usize, KeyRef<'_>),
     loss: Loss,
+    last: &mut Option<LastMerge<'k>>,
 ) -> Result<(), CommandError> {
-    let key = call.key(1);
-    let engine = call.node.engine().ok_or(NEEDS_TOMBSTONES)?;
-    check_not_ahead(call, payload.state.max_stamp())?;
-    engine.collected.merge(call.keys, key, payload, loss, engine.now()).map_err(|why| match why {
+    let encoded = redis_payload::encoded_state(call.args.get(at + 2).unwrap_or_default());
+    let (head, state) = checked(redis_payload::read_state(&encoded))?;
+    let last = match last {
+        Some(last) if last.head == head.encoded && last.loss == loss => last,
+        _ => {
+            let engine = call.node.engine().ok_or(NEEDS_TOMBSTONES)?;
+            let merge = engine.collected.begin_merge(checked(head.decode())?, loss, engine.now());
+            last.insert(LastMerge { head: head.encoded.to_vec(), loss, merge })
+        }
+    };
+    check_not_ahead(call, state.max_stamp())?;
+    last.merge.merge(call.keys, key, state).map_err(|why| match why {
         NotMerged::NoTombstones => NEEDS_TOMBSTONES,
         NotMerged::Ahead(writer) if writer == call.node.keyspace.me() => AHEAD_OF_SELF,
         NotMerged::Ahead(Replica { node, .. }) => CommandError::text(format!(
@@ -238,8 +319,7 @@ fn merge_payload(
         NotMerged::NotAdmitted(why @ NotAdmitted::Removed(_)) => {
             CommandError::text(format!("{}{why}", KnownError::PayloadOfRemovedNode.text()))
         }
-    })?;
-    Ok(())
+    })
 }
 
 fn checked<T>(opened: Result<T, PayloadError>) -> Result<T, CommandError> {

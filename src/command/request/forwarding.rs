@@ -72,6 +72,9 @@ pub struct Forwarding {
     /// The ticket of each blocking pop that this node has executed for its own client as the
     /// primary, until their replies are sent.
     pub unanswered_pops: Vec<u64>,
+    /// Whether this node has ever executed such a pop. Its reply has to leave as soon as it counts
+    /// as delivered, so the client's replies are never held back.
+    pub has_popped: bool,
 }
 
 impl Forwarding {
@@ -82,6 +85,7 @@ impl Forwarding {
         let shared = self.unanswered_pops.last().copied();
         let shared = shared.filter(|earlier| keyspace.pop_records().join(*earlier, ticket));
         self.unanswered_pops.push(shared.unwrap_or(ticket));
+        self.has_popped = true;
     }
 
     /// Whether the requests are parts of those of a client of this node, which MONITOR has shown.

@@ -13,6 +13,8 @@ pub enum Merge {
     /// The replies are arrays of values. For each key of the request, this has the index of the
     /// reply with its value.
     Values(Vec<usize>),
+    /// As `Values`, but the error of a piece is the value of each of its keys.
+    Results(Vec<usize>),
     /// The replies are arrays, whose distinct items are joined.
     Union,
     /// One of the replies is drawn, which is nil only if all are.
@@ -24,7 +26,7 @@ pub enum Merge {
 impl Merge {
     /// Whether the request fails unless all of its pieces succeed.
     pub fn needs_all(&self) -> bool {
-        !matches!(self, Merge::Alike(Needs::Own))
+        !matches!(self, Merge::Alike(Needs::Own) | Merge::Results(_))
     }
 
     /// Appends the reply to `out`. `writes` says whether a piece that has succeeded has changed
@@ -35,6 +37,17 @@ impl Merge {
         let success = replies.iter().find(|reply| !is_error(reply));
         let chosen = match (self, errors.clone().next()) {
             (Merge::Alike(Needs::Own), _) | (Merge::Alike(_), None) => replies.first(),
+            (Merge::Values(sources), None) | (Merge::Results(sources), _) => {
+                let mut values: Vec<_> =
+                    replies.iter().map(|it| (is_error(it).then_some(&it[..]), items(it))).collect();
+                reply.array(sources.len());
+                for source in sources {
+                    let piece = values.get_mut(*source);
+                    let value = piece.and_then(|(error, values)| error.or_else(|| values.next()));
+                    reply.written(value.unwrap_or(b"$-1\r\n"));
+                }
+                return;
+            }
             (_, Some(error)) if writes && success.is_some() => {
                 return reply.error(&in_part(error));
             }
@@ -52,15 +65,6 @@ impl Merge {
                 let all: HashSet<&[u8]> = replies.iter().flat_map(|reply| items(reply)).collect();
                 reply.array(all.len());
                 return all.into_iter().for_each(|item| reply.written(item));
-            }
-            (Merge::Values(sources), None) => {
-                let mut values: Vec<_> = replies.iter().map(|reply| items(reply)).collect();
-                reply.array(sources.len());
-                for source in sources {
-                    let value = values.get_mut(*source).and_then(Iterator::next);
-                    reply.written(value.unwrap_or(b"$-1\r\n"));
-                }
-                return;
             }
         };
         reply.written(chosen.map_or(&[], Vec::as_slice));
@@ -117,6 +121,12 @@ mod tests {
         let values = merged(&Merge::Values(vec![0, 1, 0]), false, &replies);
         assert_eq!(values, "*3\r\n$1\r\na\r\n$1\r\nb\r\n$-1\r\n");
         assert_eq!(merged(&Merge::Sum, true, &[":2\r\n", ":5\r\n"]), ":7\r\n");
+    }
+
+    #[test]
+    fn the_error_of_a_group_is_the_result_of_each_of_its_keys() {
+        let results = merged(&Merge::Results(vec![1, 0, 1]), true, &["*1\r\n:1\r\n", "-OOM\r\n"]);
+        assert_eq!(results, "*3\r\n-OOM\r\n:1\r\n-OOM\r\n");
     }
 
     #[test]

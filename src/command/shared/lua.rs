@@ -89,6 +89,7 @@ fn new_state(node: &Node) -> Result<Box<ThreadState>, Failure> {
 
 /// Whether a request's script or function is known to be [brief](Brevity), so that the serving
 /// thread may run it. For a function, that holds while the libraries have this version.
+/// FUNCTION LIST and DUMP are brief if no library has to be loaded first.
 pub(crate) fn is_brief(
     node: &Node,
     entry: &CommandEntry,
@@ -103,6 +104,9 @@ pub(crate) fn is_brief(
         }
         (Some(_), Some(word)) if word.len() <= BRIEF_MAX_BYTES => {
             script_of(&node.scripts, entry, args).and_then(|script| brevity_of(node, &script))
+        }
+        (None, _) if !entry.command.flags.has(Flags::WRITE) => {
+            return node.scripts.libraries().version == Some(libraries_version);
         }
         _ => None,
     };

@@ -15,10 +15,9 @@ pub(crate) fn check_disk(call: &Call<'_, '_>) -> Result<(), CommandError> {
 
 /// Refuses to merge a state from the future, which would win over later writes.
 pub(crate) fn check_not_ahead(call: &Call<'_, '_>, max_stamp: Stamp) -> Result<(), CommandError> {
-    let limit_ms = call.node.config().cluster_clocks.max_stamp_ahead_ms;
     let here_ms = call.now_ms().max(call.node.keyspace.last_stamp().ms());
     let ahead_ms = max_stamp.ms().saturating_sub(here_ms);
-    if ahead_ms > limit_ms.into() {
+    if ahead_ms > 0 && ahead_ms > call.node.config().cluster_clocks.max_stamp_ahead_ms.into() {
         return Err(CommandError::text(format!(
             "ERR the payload is {ahead_ms} ms ahead of this node's clock, more than cluster-max-stamp-ahead allows"
         )));

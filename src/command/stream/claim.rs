@@ -105,7 +105,7 @@ impl<'a> Claim<'a> {
         let outcome = {
             let view = stream.view();
             let pending = view.all().pending_entry(self.group, id);
-            self.decide(pending.as_ref(), view.all().series().find(id).is_some())
+            self.decide(pending.as_ref(), view.all().entries().find(id).is_some())
         };
         self.apply(stream, id, outcome)
     }
@@ -120,7 +120,7 @@ impl<'a> Claim<'a> {
         count: usize,
     ) -> (Vec<(EntryId, ClaimOutcome)>, EntryId) {
         let (mut ids, mut find) =
-            (group.pending_ids(from..=EntryId::MAX), stream.series().finder());
+            (group.pending_ids(from..=EntryId::MAX), stream.entries().finder());
         let looked_at = ids.by_ref().take(count.saturating_mul(LOOKS_PER_CLAIM));
         let outcomes = looked_at
             .map(|id| (id, self.decide(group.pending_entry(id).as_ref(), find(id).is_some())));
@@ -130,7 +130,7 @@ impl<'a> Claim<'a> {
 
     fn reply(&self, reply: &mut ReplyWriter<'_>, stream: &Stream, ids: &[EntryId]) {
         reply.array(ids.len());
-        let mut find = stream.series().finder();
+        let mut find = stream.entries().finder();
         for id in ids {
             match (!self.only_ids).then(|| find(*id)).flatten() {
                 Some(entry) => reply_entry(reply, entry.fields()),

@@ -171,7 +171,7 @@ fn find_idle<'s>(
     let idle = group
         .pending_by_age()
         .take_while(|(_, of)| now_ms.saturating_sub(of.delivered_ms) >= idle_ms);
-    idle.filter_map(|(id, of)| Some((stream.series().find(id)?, of))).take(count).collect()
+    idle.filter_map(|(id, of)| Some((stream.entries().find(id)?, of))).take(count).collect()
 }
 
 /// Stores a consumer group's read position in this node's part of the stream.
@@ -197,7 +197,7 @@ fn redeliver(
         let mut again: Vec<_> = mine.take(count).collect();
         reply.array(again.len());
         found = again.len();
-        let mut find = view.all().series().finder();
+        let mut find = view.all().entries().finder();
         again.retain(|(id, _)| {
             let entry = find(*id);
             match &entry {

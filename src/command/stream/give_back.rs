@@ -95,7 +95,7 @@ impl XnackOptions {
     fn give_back(&self, stream: &mut StreamEdit<'_>, group: &[u8], id: EntryId) -> bool {
         let delivered = {
             let view = stream.view();
-            let is_there = || view.all().series().find(id).is_some();
+            let is_there = || view.all().entries().find(id).is_some();
             match view.all().pending_entry(group, id) {
                 Some(of) => of.count,
                 None if self.force && is_there() => 0,

@@ -93,7 +93,7 @@ pub(super) fn stream(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
 fn describe(reply: &mut ReplyWriter<'_>, stream: &Stream) {
     let length = stream.length();
     let nodes = length.div_ceil(NODE_ENTRIES) as u64;
-    let first = stream.series().first().unwrap_or_default();
+    let first = stream.entries().first().unwrap_or_default();
     field(reply, "length", length as u64);
     field(reply, "radix-tree-keys", nodes);
     field(reply, "radix-tree-nodes", nodes + 1);

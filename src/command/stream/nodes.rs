@@ -39,7 +39,7 @@ impl NodeLimits {
     pub(crate) fn lengths(self, stream: &Stream, enough: usize) -> impl Iterator<Item = usize> {
         // Entries fill one node after the other, and the first one may have lost some.
         let mut gone = (stream.ledger().deleted % self.entries as u64) as usize;
-        let mut chunks = stream.series().chunk_sizes().peekable();
+        let mut chunks = stream.entries().chunk_sizes().peekable();
         std::iter::from_fn(move || {
             let max = (self.entries - std::mem::take(&mut gone)).min(enough.saturating_add(1));
             // A node has the names of the first entry's fields, and those of the next entry have to

@@ -48,7 +48,7 @@ pub(super) fn xsetid(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     }
     let key = call.key(1);
     let stream = call.keys.stream(key)?.ok_or(CommandError::NO_SUCH_KEY)?;
-    if stream.all().series().top().is_some_and(|top| last < top) {
+    if stream.all().entries().top().is_some_and(|top| last < top) {
         return Err(BELOW_TOP);
     }
     if added.is_some_and(|added| added < stream.length() as u64) {

@@ -121,7 +121,7 @@ pub(super) fn xidmprecord(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let recorded = call.keys.edit_stream(call.key(1), Missing::Skip, |stream| {
         let known = {
             let view = stream.view();
-            if view.all().series().find(id).is_none() {
+            if view.all().entries().find(id).is_none() {
                 return Err(NO_ENTRY);
             }
             let part = view.all().find_part(PartName::Token { producer, token });

@@ -183,7 +183,7 @@ pub(crate) fn has_new_entries(
     if now_ms < claims_at.load(Ordering::Relaxed) {
         return false;
     }
-    let oldest = group.pending_by_age().find(|(id, _)| stream.all().series().find(*id).is_some());
+    let oldest = group.pending_by_age().find(|(id, _)| stream.all().entries().find(*id).is_some());
     let next_ms = match oldest {
         Some((_, of)) => of.delivered_ms.saturating_add(idle_ms),
         None => now_ms.saturating_add(idle_ms.max(LOOKS_EVERY_MS)),

@@ -4,16 +4,26 @@ use super::expiry_options::ExpiryOptions;
 use crate::shared::key_deadline::end_at;
 use crate::{Call, CommandError};
 use headcount_store::{Deadline, EventClasses, KeyRef};
+use std::cell::RefCell;
+use std::ops::ControlFlow;
 
 /// Replies with the key's value or null, and returns whether the key exists. Fails if the key has
 /// another type. Nothing has been written to the reply then.
 pub(super) fn reply_string(call: &mut Call<'_, '_>, key: KeyRef) -> Result<bool, CommandError> {
-    let string = call.keys.string(key)?;
-    match &string {
-        Some(string) => call.reply.bulk(string),
-        None => call.reply.null(),
+    let reply = RefCell::new(&mut call.reply);
+    let begin = |len| {
+        reply.borrow_mut().begin_bulk(len);
+        0..len
+    };
+    let is_there = call.keys.read_pieces(key, begin, |_, piece| {
+        reply.borrow_mut().bulk_piece(piece);
+        ControlFlow::Continue(())
+    })?;
+    match is_there {
+        true => call.reply.end_bulk(),
+        false => call.reply.null(),
     }
-    Ok(string.is_some())
+    Ok(is_there)
 }
 
 pub(super) fn get(call: &mut Call<'_, '_>) -> Result<(), CommandError> {

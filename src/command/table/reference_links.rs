@@ -6,6 +6,7 @@ const SECTIONS: &[(&str, &[&str])] = &[
         "reference/backup-commands.md#linearizable-keys",
         &["linearizable.dump", "linearizable.restore", "linearizable.restored"],
     ),
+    ("reference/backup-commands.md#many-keys", &["backup.load"]),
     ("reference/backup-commands.md#one-moment", &["backup.begin", "backup.next"]),
     ("reference/backup-commands.md#receipts-of-restores", &["backup.restored"]),
     ("reference/backup-commands.md#tokens", &["tokens.dump", "tokens.restore"]),

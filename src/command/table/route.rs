@@ -44,12 +44,19 @@ pub enum Split {
     Values,
     /// Keys and values alternate, and the reply is OK (MSET).
     Pairs,
+    /// Each key has two more arguments, and the reply has a result or an error for each key
+    /// (BACKUP.LOAD).
+    Triples,
 }
 
 impl Split {
     /// Number of arguments for each key, including the key.
     pub(crate) fn step(self) -> usize {
-        if self == Split::Pairs { 2 } else { 1 }
+        match self {
+            Split::Sum | Split::Values => 1,
+            Split::Pairs => 2,
+            Split::Triples => 3,
+        }
     }
 }
 

@@ -15,6 +15,8 @@ mod text;
 mod tls;
 
 pub use super::kind::{Directive, Mutability, ValueKind, Visibility};
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
 
 pub struct DirectiveSection {
     pub title: &'static str,
@@ -48,10 +50,10 @@ pub fn directives() -> impl Iterator<Item = &'static Directive> {
 
 /// Finds a directive by its name or an alias, ignoring case.
 pub fn find(name: &[u8]) -> Option<&'static Directive> {
-    let is_meant = |known: &str| known.as_bytes().eq_ignore_ascii_case(name);
-    directives().find(|directive| {
-        is_meant(directive.name) || directive.aliases.iter().copied().any(is_meant)
-    })
+    static BY_NAME: LazyLock<BTreeMap<&[u8], &Directive>> = LazyLock::new(|| {
+        directives().flat_map(|it| it.names().map(move |name| (name.as_bytes(), it))).collect()
+    });
+    BY_NAME.get(&name.to_ascii_lowercase()[..]).copied()
 }
 
 /// Returns the directive name that is most similar to `name`, if any is close enough to suggest.

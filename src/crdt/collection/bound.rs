@@ -5,11 +5,13 @@
 //! stamp in the reset vector says the same as their tombstones. Each replica computes the bound
 //! only for its own dots, because it is sure to know all of them.
 //!
+//! Most pops of a list raise the reset vector at once (`chunked_pops.rs`).
+//!
 //! Sets have no bound. Their members are written again and again, and a new deadline may still
 //! revive a member that has expired.
 
 use super::dots::Dot;
-use super::{Collection, MemberDeadline, Value};
+use super::{Collection, MemberDeadline, Series, Value};
 use crate::Write;
 use headcount_base::{Name, Stamp};
 
@@ -42,7 +44,9 @@ impl<V: Value> Collection<V> {
         if !self.tombstones.values().any(|it| it.gc_cycle.0.saturating_add(OVERDUE_CYCLES) <= now) {
             return;
         }
+        let in_series = self.series.long_lived();
         let names = self.members.iter().map(|member| member.name());
+        let names = names.chain(in_series.iter().map(|name| &**name));
         let own =
             names.filter(|name| V::is_renewable(name) && self.has_added(name, write.replica()));
         for name in own.map(Name::from_slice).collect::<Vec<_>>() {

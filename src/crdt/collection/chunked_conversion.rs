@@ -29,7 +29,7 @@ impl<V: Value> Chunked<V> {
     /// Converts the sequence into a single block. Returns `None` unless it is so short that it will
     /// not outgrow the block soon.
     pub fn to_packed(&self) -> Option<Packed<V>> {
-        let bytes = || self.chunks().map(|chunk| chunk.members.heap_bytes()).sum::<usize>();
+        let bytes = || self.chunks().map(|chunk| chunk.used_bytes()).sum::<usize>();
         if self.len > PACKED_AGAIN || bytes() > BLOCK_BYTES_MAX / 2 {
             return None;
         }

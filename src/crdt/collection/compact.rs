@@ -1,9 +1,14 @@
 //! A collection in the smaller of its two forms.
 
 use super::counts::BUSY_PACKED_MAX;
-use super::{Collection, Index, MemberCursor, MemberDeadline, Merged, Packed, Structured, Value};
+use super::tracking::hash_of_resets;
+use super::{
+    Collection, Index, MemberCursor, MemberDeadline, Merged, Packed, Series, Structured, Value,
+};
 use crate::wire::Encoder;
-use crate::{Collections, FullMembers, Kind, Members, MembersDelta, Tombstones, Write};
+use crate::{
+    CollectedMembers, Collections, Due, FullMembers, Kind, Members, MembersDelta, Tombstones, Write,
+};
 use headcount_base::{Replica, SlimBox, Stamp, Tag, prefetch};
 
 /// Dispatches a method that both forms have.
@@ -16,7 +21,7 @@ macro_rules! either {
     };
 }
 
-/// A collection, packed as long as it is small and has no tombstones.
+/// A collection, packed as long as it is small.
 #[derive(Clone, Debug)]
 pub enum Compact<V: Value> {
     Packed(Packed<V>),
@@ -96,8 +101,8 @@ impl<V: Value> Compact<V> {
         }
     }
 
-    /// Writes members with their deadlines, with the same result as [`Compact::change`] for each. A
-    /// new collection is built at once. `added` gets the name of each new member.
+    /// Writes members with their deadlines, with the same result as [`Compact::change`] for each.
+    /// An empty map is filled at once. `added` gets the name of each new member.
     pub fn change_all<'m, T>(
         &mut self,
         write: &Write,
@@ -106,10 +111,9 @@ impl<V: Value> Compact<V> {
         mut added: impl FnMut(&'m [u8]),
     ) {
         let first: Vec<_> = members.by_ref().take(V::PACKED_MAX + 1).collect();
-        if matches!(self, Compact::Packed(packed) if packed.has_no_header())
-            && let Some(packed) = Packed::of_new(write, &first, &edit)
+        if let Compact::Packed(packed) = self
+            && packed.add_first(write, &first, &edit).is_some()
         {
-            *self = Compact::Packed(packed);
             return first.iter().for_each(|(name, ..)| added(name));
         }
         if V::IS_MAP && first.len() > V::PACKED_MAX {
@@ -130,6 +134,18 @@ impl<V: Value> Compact<V> {
             full.members.load();
             full.tombstones.load();
             full.index.load();
+            full.series.load();
+        }
+    }
+
+    /// Prefetches the causal context and the unsent names, after [`Compact::load_parts`].
+    #[inline]
+    pub fn load_seen(&self) {
+        if let Compact::Full(full) = self {
+            full.tracking.iter().for_each(|tracking| {
+                tracking.seen.load();
+                tracking.unsent.names().into_iter().for_each(prefetch);
+            });
         }
     }
 
@@ -143,24 +159,33 @@ impl<V: Value> Compact<V> {
 
     /// Removes a member. Returns true if it existed.
     pub fn remove(&mut self, name: &[u8], tombstones: Tombstones) -> bool {
-        match self {
-            Compact::Packed(packed) if tombstones == Tombstones::Drop => packed.remove(name),
-            Compact::Packed(packed) if !packed.contains(name) => false,
-            _ => self.full_mut().remove(name, tombstones),
-        }
+        let in_place = match (&mut *self, tombstones) {
+            (Compact::Packed(packed), Tombstones::Keep(gc_cycle)) => {
+                packed.remove_observed(name, gc_cycle)
+            }
+            (Compact::Packed(packed), _) if !packed.has_resets() => Some(packed.remove(name)),
+            _ => None,
+        };
+        in_place.unwrap_or_else(|| self.full_mut().remove(name, tombstones))
     }
 
-    /// Removes a member on a node without peers. Packed collections and streams keep no tombstone
-    /// there, so the result says what the log has to record.
+    /// Removes a member on a node without peers. Streams, maps without deadlines and most packed
+    /// collections keep no tombstone there, so the result says what the log has to record.
     pub fn remove_logged(&mut self, name: &[u8], tombstones: Tombstones) -> MemberRemoval {
         match self {
-            Compact::Packed(packed) => packed.remove_logged(name),
-            Compact::Full(full) if V::LOGS_REMOVALS => {
+            Compact::Packed(packed) if !packed.has_resets() => packed.remove_logged(name),
+            // A map with deadlines has tombstones in any case, so little would be saved.
+            Compact::Full(full)
+                if V::LOGS_REMOVALS || V::IS_MAP && full.next_expiry_ms().is_none() =>
+            {
+                if V::IS_MAP {
+                    full.track(tombstones);
+                }
                 let location = full.locate(name);
                 let removed = full.take_member(&location, name);
                 removed.map_or(MemberRemoval::Absent, |_| MemberRemoval::Logged)
             }
-            Compact::Full(full) => match full.remove(name, tombstones) {
+            _ => match self.remove(name, tombstones) {
                 true => MemberRemoval::Done,
                 false => MemberRemoval::Absent,
             },
@@ -182,17 +207,26 @@ impl<V: Value> Compact<V> {
     }
 
     /// The value and the deadline of a member whose increments can be removed without a tombstone,
-    /// because the collection is packed; `None` for any other member.
+    /// because the collection is packed and has none; `None` for any other member.
     pub fn removable_counts(&self, name: &[u8]) -> Option<(V, Option<u64>)> {
         let Compact::Packed(packed) = self else { return None };
-        packed.value(name)?.is_counted().then(|| packed.get(name).zip(packed.deadline_ms(name)))?
+        let is_removable = !packed.has_resets() && packed.value(name)?.is_counted();
+        is_removable.then(|| packed.get(name).zip(packed.deadline_ms(name)))?
     }
 
     /// Runs `change` on the full form, and packs the collection again if possible.
     fn in_full<R>(&mut self, change: impl FnOnce(&mut Collection<V>) -> R) -> R {
         let result = change(self.full_mut());
-        self.shrink();
+        self.pack_if_clean();
         result
+    }
+
+    /// Packs a collection that has no tombstones. Finding out whether tombstones fit takes too long
+    /// for every drain and merge, so that waits for [`Members::shrink`] after garbage collection.
+    pub(super) fn pack_if_clean(&mut self) {
+        if matches!(self, Compact::Full(full) if !full.has_tombstones()) {
+            self.shrink();
+        }
     }
 }
 
@@ -206,7 +240,10 @@ impl<V: Value> Members for Compact<V> {
     }
 
     fn known_len(&self) -> usize {
-        self.as_full().map_or_else(|| self.len(), |full| full.known_len())
+        match self {
+            Compact::Packed(packed) => packed.len() + packed.tombstone_counts().all,
+            Compact::Full(full) => full.known_len(),
+        }
     }
 
     fn as_full(&self) -> Option<&dyn FullMembers> {
@@ -230,15 +267,34 @@ impl<V: Value> Members for Compact<V> {
     }
 
     fn has_member_tombstones(&self) -> bool {
-        matches!(self, Compact::Full(full) if full.has_member_tombstones())
+        match self {
+            Compact::Packed(packed) => packed.tombstone_counts().all > 0,
+            Compact::Full(full) => full.has_member_tombstones(),
+        }
+    }
+
+    fn packed_reset_bytes(&self) -> usize {
+        if let Compact::Packed(packed) = self { packed.reset_bytes() } else { 0 }
+    }
+
+    fn collect_in_place(&mut self, due: Due, whole: bool, max: usize) -> Option<CollectedMembers> {
+        let Compact::Packed(packed) = self else { return None };
+        packed.collect(due, whole, max)
+    }
+
+    fn delete_in_place(&mut self, tombstones: Tombstones) -> Option<()> {
+        match (self, tombstones) {
+            (Compact::Packed(packed), Tombstones::Keep(gc_cycle)) => packed.reset(gc_cycle),
+            _ => None,
+        }
     }
 
     fn tombstones_hash(&self) -> u64 {
         match self {
-            Compact::Packed(packed) if packed.is_empty() => {
-                packed.to_collection().tombstones_hash()
+            Compact::Packed(packed) if !packed.has_resets() && !packed.is_empty() => 0,
+            Compact::Packed(packed) => {
+                hash_of_resets(packed.reset_digest(), packed.is_empty(), packed.reset_tags())
             }
-            Compact::Packed(_) => 0,
             Compact::Full(full) => full.tombstones_hash(),
         }
     }
@@ -274,7 +330,10 @@ impl<V: Value> Members for Compact<V> {
             return 0;
         }
         match self {
-            Compact::Packed(packed) if !V::LEAVES_TOMBSTONES || tombstones == Tombstones::Drop => {
+            Compact::Packed(packed)
+                if !V::LEAVES_TOMBSTONES
+                    || tombstones == Tombstones::Drop && !packed.has_resets() =>
+            {
                 packed.drop_expired(now_ms, max, visit)
             }
             _ => self.in_full(|full| full.purge_some_expired(now_ms, tombstones, max, visit)),
@@ -366,7 +425,7 @@ impl<V: Value> Members for Compact<V> {
 
     fn finish_delta(&mut self) {
         either!(self, members => members.finish_delta());
-        self.shrink();
+        self.pack_if_clean();
     }
 
     fn reports_nothing(&self) -> bool {
@@ -378,8 +437,8 @@ impl<V: Value> Members for Compact<V> {
 
     fn drop_member(&mut self, name: &[u8]) {
         match self {
-            Compact::Packed(packed) => _ = packed.remove(name),
-            Compact::Full(full) => full.drop_member(name),
+            Compact::Packed(packed) if !packed.has_resets() => _ = packed.remove(name),
+            _ => self.full_mut().drop_member(name),
         }
     }
 

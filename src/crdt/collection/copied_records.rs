@@ -1,8 +1,7 @@
 //! Converts a map between its two forms without decoding its members.
 //!
-//! In a cluster, each removal unpacks a small map on every node, and the collection of the
-//! tombstone packs it again. A table takes over the header of the packed form, so both have the
-//! same records, which are copied.
+//! Every operation on a whole key unpacks a small map and packs it again. A table takes over the
+//! header of the packed form, so both have the same records, which are copied.
 
 use super::layout::record::LONG;
 use super::layout::table::{MemberRef, MemberTable};
@@ -22,12 +21,14 @@ impl<V: Value> Packed<V> {
         }
     }
 
-    /// Packs a small map that has no tombstones and no unsent changes. Returns `None` if its
-    /// records would have to be encoded again.
+    /// Packs the live members and the causal context of a small map that has no unsent changes.
+    /// Returns `None` if its records would have to be encoded again.
     pub(super) fn with_records_of(full: &Collection<V>) -> Option<Packed<V>> {
         let (header, tracking) = (full.members.header(), full.tracking.as_deref()?);
-        let (base, mut packed) = (header.base, Packed::new(full.created, true));
-        (base == full.created).then_some(())?;
+        // A map with tombstones is packed again soon, so its records need not be the shortest.
+        let (base, is_final) = (header.base, !full.has_tombstones());
+        (base == full.created || !is_final && !full.is_empty()).then_some(())?;
+        let mut packed = Packed::new(base, true);
         for replica in &header.replicas {
             // A writer that the context lacks may have no members any more.
             packed.index_of(*replica).filter(|_| tracking.seen(*replica) > Stamp::NEVER)?;
@@ -39,7 +40,8 @@ impl<V: Value> Packed<V> {
             let MemberRef::Packed(record, _) = member else { return None };
             let body = record.body();
             // The creator has to come first in the header, and no dot may look like an unsent one.
-            let is_misplaced = body.only_dot(base).is_some_and(|it| it.stamp == base && it.by != 0);
+            let is_misplaced =
+                is_final && body.only_dot(base).is_some_and(|it| it.stamp == base && it.by != 0);
             (!is_misplaced && !body.is_written_after(drained.stamp, own, base)).then_some(())?;
             records.push(u8::try_from(record.0.len()).ok().filter(|len| *len < LONG)?);
             records.extend_from_slice(record.0);

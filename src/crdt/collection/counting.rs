@@ -34,6 +34,12 @@ pub trait Counting: Mergeable + Packable {
         0
     }
 
+    /// As [`Counting::tombstones_hash`], but never compared with that of another node, so that a
+    /// type may compute it in a cheaper way.
+    fn reset_mark(&self) -> u64 {
+        self.tombstones_hash()
+    }
+
     /// Returns only the reset parts of the value.
     fn only_tombstones(&self) -> Self {
         Self::default()

@@ -7,7 +7,7 @@ use super::member::Member;
 use super::tracking::{DeltaTracking, DotRange, digest_of};
 use super::wire::CollectionHead;
 use super::{Collection, Compact, Series, Structured, Value};
-use crate::{Members, ReplicaMap, Tombstones};
+use crate::{ReplicaMap, Tombstones};
 use either::Either::Left;
 use headcount_base::codec::Malformed;
 use headcount_base::{Replica, Stamp};
@@ -145,7 +145,7 @@ impl<V: Value> Compact<V> {
     ) -> Merged {
         let mut has_changed = false;
         if let Compact::Packed(packed) = self
-            && packed.merge(delta, &mut has_changed).is_some()
+            && packed.merge(delta, tombstones.gc_cycle(), &mut has_changed).is_some()
         {
             return Merged { is_contiguous: true, has_changed, needs_forwarding: false };
         }
@@ -169,7 +169,7 @@ impl<V: Value> Compact<V> {
         };
         has_changed |= before.is_none() || live(full) != before;
         let needs_forwarding = has_peers && full.needs_forwarding();
-        self.shrink();
+        self.pack_if_clean();
         Merged { is_contiguous, has_changed, needs_forwarding }
     }
 }

@@ -89,6 +89,13 @@ impl Dot {
         self.is_live() && !self.replica.is_for_deadlines()
     }
 
+    /// Whether the dot is a removed addition. Other dead dots may say why a value was reset, which
+    /// only the full form of a collection acts on.
+    #[inline]
+    pub(crate) fn is_plain_removal(&self) -> bool {
+        !self.is_live() && !self.replica.is_for_deadlines()
+    }
+
     /// The dot after a removal that has observed it.
     pub(crate) fn killed(self) -> Dot {
         Dot { state: DEAD, set_at: Stamp::NEVER, ..self }

@@ -47,7 +47,7 @@ impl Packed<()> {
     /// known, and whose other dots are known.
     #[inline]
     fn merge_renewal(&mut self, name: &[u8], theirs: &Member<()>, by: u16) -> Option<()> {
-        let (dots, sender, base) = (theirs.dots(), self.replica(by.into()), self.created());
+        let (dots, sender, base) = (theirs.dots(), self.replica(by.into()), self.base());
         let new = theirs.renewal().filter(|dot| dot.replica == sender)?;
         let (stamp, expiry) = (new.stamp, new.expiry());
         // Both lists of dots are ordered by replica.

@@ -55,10 +55,15 @@ impl<V: Value> Member<V> {
         self.dots.is_empty() && is_blank(&self.value)
     }
 
-    /// The number of dead dots, plus one if a part of the value is reset.
-    pub(crate) fn partly_reset(&self) -> usize {
-        let dead = self.dots.iter().filter(|dot| !dot.is_live()).count();
-        dead + usize::from(self.value.tombstones_hash() != 0)
+    /// Whether the member has a dead dot, or a part of its value is reset.
+    pub(crate) fn is_partly_reset(&self) -> bool {
+        !self.dots.iter().all(Dot::is_live) || self.value.reset_mark() != 0
+    }
+
+    /// As [`Member::is_partly_reset`], for a member that can be packed.
+    #[inline]
+    pub(super) fn packs_resets(&self) -> bool {
+        !self.dots.iter().all(Dot::is_live) || self.value.packs_resets()
     }
 
     pub(crate) fn max_stamp(&self) -> Stamp {

@@ -1,7 +1,7 @@
 //! The implementation of [`Members`] and [`FullMembers`] for the full form of a collection.
 
 use super::layout::table::MemberRef;
-use super::tracking::DeltaTracking;
+use super::tracking::{DeltaTracking, hash_of_resets};
 use super::wire::encode_member;
 use super::{CausalContext, Collection, Index, MemberScan, Series, Structured, Tombstone, Value};
 use crate::wire::Encoder;
@@ -9,8 +9,7 @@ use crate::{
     Collections, Due, Fold, FoldSearch, FoldStep, FullMembers, GcCycle, Kind, Members, Postponed,
     RetiredWriters, Tombstones, Write,
 };
-use headcount_base::{Name, Replica, Stamp, Tag};
-use xxhash_rust::xxh3::xxh3_64_with_seed;
+use headcount_base::{Name, Replica, Stamp};
 
 impl<V: Value> Members for Collection<V> {
     fn kind(&self) -> Kind {
@@ -57,19 +56,9 @@ impl<V: Value> Members for Collection<V> {
         !self.tombstones.is_empty()
     }
 
-    /// An empty collection counts as reset, so that it is collected.
     fn tombstones_hash(&self) -> u64 {
-        let partly_reset = self.tracking.as_ref().map_or(0, |tracking| tracking.reset_digest);
-        if self.reset_vector.is_empty() && !self.has_reset_parts() && !self.is_empty() {
-            return 0;
-        }
-        // Every write calls this several times, and a streaming hasher takes long to set up.
-        let head = xxh3_64_with_seed(&partly_reset.to_le_bytes(), self.is_empty().into());
-        let with_tag = |hash, Tag { stamp, replica }| {
-            let words = [stamp.0, u64::from(replica.node) << 32 | u64::from(replica.epoch)];
-            xxh3_64_with_seed(words.map(u64::to_le_bytes).as_flattened(), hash)
-        };
-        self.reset_vector.tags().fold(head, with_tag).max(1)
+        let reset_digest = self.tracking.as_ref().map_or(0, |tracking| tracking.reset_digest);
+        hash_of_resets(reset_digest, self.is_empty(), self.reset_vector.tags())
     }
 
     /// The call takes O(n) at worst.

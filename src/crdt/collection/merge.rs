@@ -32,7 +32,7 @@ impl<V: Value> Collection<V> {
         self.created = self.created.max(head.created);
         if let Some(theirs) = head.reset_vector.filter(|theirs| !self.reset_vector.covers(theirs)) {
             self.reset_vector.join(theirs);
-            self.apply_reset_vector(gc_cycle);
+            self.apply_raised_vector(gc_cycle);
         }
         self.begin_latest_dots(head.members);
         V::merge_members(self, |all| {
@@ -63,6 +63,7 @@ impl<V: Value> Collection<V> {
             true => self.merge_after_reset(name, theirs, gc_cycle),
             false
                 if const { size_of::<V>() == 0 } && self.merge_renewal(name, theirs).is_some() => {}
+            false if self.merge_into_series(name, theirs) => {}
             false => self.merge_states(name, theirs, gc_cycle),
         }
     }

@@ -8,6 +8,7 @@ mod bookkeeping;
 mod bound;
 mod chunked_conversion;
 mod chunked_members;
+mod chunked_pops;
 mod chunked_write;
 mod collect;
 mod compact;
@@ -35,10 +36,13 @@ mod member;
 mod members;
 mod merge;
 mod merging;
+mod packed_collect;
 mod packed_conversion;
 mod packed_counts;
 mod packed_deltas;
 mod packed_merge;
+mod packed_tombstones;
+mod packed_upsert;
 mod packed_write;
 mod purge_expired;
 mod recreation;
@@ -47,6 +51,7 @@ mod reset_vector;
 mod retired;
 mod scan;
 mod sequence;
+mod series_merge;
 mod structure;
 mod tombstone_block;
 mod tombstone_map;
@@ -77,6 +82,7 @@ pub use scan::{CausalContext, MemberCursor, MemberScan, MemberVisitor, ScanBudge
 pub use sequence::{Ordered, Sequence};
 pub use structure::Structure;
 use structure::Structured;
+pub(crate) use tracking::hash_tag;
 pub use value::{Index, Value};
 pub use view::MembersView;
 
@@ -149,10 +155,8 @@ impl<V: Value> Collection<V> {
 
     /// Whether `member` is live and has a live dot of the replica `by`.
     pub fn has_added(&self, member: &[u8], by: Replica) -> bool {
-        let is_by = |member: MemberRef<'_, V>| {
-            member.member().dots().iter().any(|dot| dot.replica == by && dot.is_live())
-        };
-        self.members.get(member).is_some_and(is_by)
+        let is_by = |dot: &dots::Dot| dot.replica == by && dot.is_live();
+        self.live_member(member).is_some_and(|known| known.dots().iter().any(is_by))
     }
 
     /// The tag of the latest write of a live member.

@@ -11,23 +11,29 @@ use headcount_base::{Replica, Stamp};
 const RECORD_BYTES: usize = 24;
 
 impl<V: Value> Packed<V> {
-    /// Packs a collection. Returns `None` if it is too large, or has tombstones, unsent changes or
-    /// a causal gap.
+    /// Packs a collection. Returns `None` if it is too large, or has unsent changes, a causal gap
+    /// or tombstones that do not fit.
     pub(crate) fn of(full: &Collection<V>) -> Option<Packed<V>> {
         // A merge in place may leave an empty block. A collection that records gaps gets none.
         let is_small = (usize::from(V::RECORDS_GAPS)..=V::PACKED_MAX).contains(&full.len());
-        if !is_small || full.has_tombstones() || full.index.is_kept() {
+        if !is_small || full.index.is_kept() {
             return None;
         }
         let is_settled = |it: &DeltaTracking| !it.has_gap() && it.has_no_changes();
         if !full.tracking.as_deref().is_none_or(is_settled) || Packed::has_unpackable(full) {
             return None;
         }
-        if V::IS_MAP
-            && let Some(packed) = Packed::with_records_of(full)
-        {
-            return Some(packed);
+        (!full.has_tombstones() || Packed::may_hold_resets_of(full)).then_some(())?;
+        let copied = V::IS_MAP.then(|| Packed::with_records_of(full)).flatten();
+        let mut packed = copied.or_else(|| Packed::with_members_of(full))?;
+        if full.has_tombstones() {
+            packed.copy_resets_of(full)?;
         }
+        Some(packed)
+    }
+
+    /// Packs the live members and the causal context of a collection.
+    fn with_members_of(full: &Collection<V>) -> Option<Packed<V>> {
         let mut packed = Packed::new(full.created, full.tracking.is_some());
         if let Some(tracking) = &full.tracking {
             if tracking.seen.iter().nth(1).is_some()
@@ -76,6 +82,9 @@ impl<V: Value> Packed<V> {
         full.tracking = self.tracking();
         if V::IS_MAP {
             self.copy_records_to(&mut full);
+            if self.has_resets() {
+                self.copy_resets_to(&mut full);
+            }
             return full;
         }
         let (header, drained) = (self.header(), self.drained());
@@ -136,5 +145,5 @@ impl<V: Value> Packed<V> {
 /// replica comes first in the header, so that the records of such members need not store their dot.
 pub(super) fn creator_of<V: Value>(member: &Member<V>, created: Stamp) -> Option<Replica> {
     let [dot] = member.dots() else { return None };
-    (dot.stamp == created && member.deadline_ms().is_none()).then_some(dot.replica)
+    (dot.stamp == created && dot.is_live() && member.deadline_ms().is_none()).then_some(dot.replica)
 }

@@ -50,7 +50,7 @@ impl Packed<Field> {
         let mut changed = Scratch::new();
         record::append_with::<Field, _>(&mut changed, name, |out| {
             let first = out.len();
-            body.append_dots_with(out, dot, self.created())?;
+            body.append_dots_with(out, dot, self.base())?;
             body::append_value(out, first, |out| Some(increment.append(out)))
         })?;
         let sum = increment.sum;
@@ -101,7 +101,7 @@ impl Packed<Field> {
 
     /// As [`Packed::encode_delta`], without the counts of other replicas.
     pub(super) fn encode_own_counts(&self, out: &mut Encoder) {
-        let (by, base) = (self.drained_by() as u16, self.created());
+        let (by, base) = (self.drained_by() as u16, self.base());
         self.encode_parts(out, self.is_rewritten(), |record, range| {
             record.count_of(by, base)?.part_in(range)
         });

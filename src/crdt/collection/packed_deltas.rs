@@ -65,8 +65,11 @@ impl<V: Value> Packed<V> {
         let changed: SmallVec<_, 4> = self.changed(drained, is_all).collect();
         let tracking = if is_all { self.tracking() } else { None };
         let seen = tracking.as_ref().map(|tracking| &tracking.seen);
-        let (dot_range, members) = ((!is_all).then(|| self.dot_range()), changed.len());
-        CollectionHead { created: self.created(), reset_vector: None, seen, dot_range, members }
+        let (dot_range, counts) = ((!is_all).then(|| self.dot_range()), self.tombstone_counts());
+        let removed = if is_all { counts.all } else { counts.unsent };
+        let vector = (!V::COUNTS && self.has_resets()).then(|| self.reset_vector());
+        let (reset_vector, members) = (vector.as_ref(), changed.len() + removed);
+        CollectionHead { created: self.created(), reset_vector, seen, dot_range, members }
             .encode(out);
         for record in changed {
             if let Some(part) = dot_range.and_then(|range| part_of(record, &range)) {
@@ -78,6 +81,11 @@ impl<V: Value> Packed<V> {
             let renewal = dot_range.and_then(|range| range.renewal_of(&member, UnsentResets::NONE));
             encode_member(out, &record.full_name::<V>(header), renewal.as_ref().unwrap_or(&member));
         }
+        if removed > 0 {
+            for record in self.tombstones().take(removed) {
+                encode_member(out, record.name(), &self.removed_member(record));
+            }
+        }
     }
 
     /// Marks all changes so far as sent.
@@ -85,14 +93,18 @@ impl<V: Value> Packed<V> {
         let by = self.drained_by();
         self.put_drained(by, self.seen(by).max(self.drained().stamp));
         self.lower_flags(REWRITTEN | REMOVALS);
-
+        self.mark_tombstones_sent();
         self.put_only_changed(None);
     }
 
     /// Whether the next delta would be empty.
     pub(crate) fn reports_nothing(&self) -> bool {
         let dot_range = self.dot_range();
-        self.is_tracked() && !self.is_rewritten() && dot_range.since == dot_range.upto
+        let has_removals = || self.tombstone_counts().unsent > 0 || self.reset_tags().len() > 0;
+        self.is_tracked()
+            && !self.is_rewritten()
+            && dot_range.since == dot_range.upto
+            && !(self.has_resets() && has_removals())
     }
 
     /// The range of dots that the next delta covers.
@@ -104,9 +116,9 @@ impl<V: Value> Packed<V> {
     }
 }
 
-/// Whether the member was changed after the last delta was taken.
+/// Whether the member has a live dot that this node has written after the last delta was taken.
 pub(super) fn is_changed<V: Value>(member: &Member<V>, drained: Tag) -> bool {
     let is_new =
         |dot: &Dot| dot.stamp > drained.stamp && drained.replica.has_written_as(dot.replica);
-    member.dots().iter().any(is_new)
+    member.dots().iter().filter(|dot| dot.is_live()).any(is_new)
 }

@@ -3,10 +3,11 @@
 use super::layout::body::PackedDot;
 use super::layout::packed::{BLOCK_BYTES_MAX, Found, ONE_REMOVAL, REMOVALS, REWRITTEN};
 use super::layout::record;
-use super::{Member, MemberDeadline, MemberRemoval, Packed, Sequence, Structured, Value};
-use crate::{Tombstones, Write};
+use super::packed_upsert::Stored;
+use super::{MemberDeadline, MemberRemoval, Packed, Sequence, Structured, Value};
+use crate::{GcCycle, Tombstones, Write};
 use headcount_base::hash::hash_name;
-use headcount_base::{Replica, Scratch, Stamp};
+use headcount_base::{Replica, Scratch, Stamp, Tag};
 
 impl<V: Value> Packed<V> {
     /// Whether the write can be tried in place. [`Packed::change`] may still find that the member
@@ -28,37 +29,57 @@ impl<V: Value> Packed<V> {
     ) -> Result<bool, V> {
         let me = self.begin_write(write);
         let mut is_new = false;
-        let upserted = self.upsert(name, |member, is_known| {
-            is_new = member.write(write, deadline, is_known, edit);
-            me.map(drop)
+        let upserted = self.upsert(name, write.tombstones.gc_cycle(), |member, before| {
+            is_new = member.write(write, deadline, before == Stored::Live, edit);
+            me.map(|_| Stored::Live)
         });
         let position = upserted.map_err(|member| member.value)?;
         me.inspect(|me| self.note_written(*me, write.stamp(), position));
         Ok(is_new)
     }
 
-    /// A new map with these members and their deadlines, whose values `edit` writes. Returns `None`
-    /// if they cannot be packed, or if a name may occur twice.
-    pub(super) fn of_new<T>(
+    /// Gives a map without live members these ones and their deadlines, whose values `edit` writes.
+    /// Returns `None`, and adds none, if they cannot be packed or if a name may occur twice.
+    pub(super) fn add_first<T>(
+        &mut self,
         write: &Write,
         members: &[(&[u8], T, Option<u64>)],
         edit: impl Fn(&mut V, &T),
-    ) -> Option<Packed<V>> {
-        (V::IS_MAP && (1..=V::PACKED_MAX).contains(&members.len())).then_some(())?;
+    ) -> Option<()> {
+        let is_small = V::IS_MAP && (1..=V::PACKED_MAX).contains(&members.len());
+        (is_small && self.is_empty() && self.takes(write)).then_some(())?;
         let mut hashes: Vec<u64> = members.iter().map(|(name, ..)| hash_name(name)).collect();
         hashes.sort_unstable();
         hashes.is_sorted_by(|one, next| one < next).then_some(())?;
-        let (mut packed, mut records) = (Packed::default(), Scratch::new());
-        let (me, header) = (packed.begin_write(write)?, packed.header());
+        let (me, header) = (self.begin_write(write)?, self.header());
+        let (mut records, mut resets) = (Scratch::new(), 0u64);
+        let mut revived = Vec::with_capacity(self.tombstone_counts().all.min(members.len()));
         for (name, given, at_ms) in members {
-            let mut member = Member::default();
+            let former = self.find_tombstone(name);
+            let mut member = former.as_ref().map(|it| self.member_of(it)).unwrap_or_default();
             member.write(write, MemberDeadline::Set(*at_ms), false, |value| edit(value, given));
+            resets = resets.wrapping_add(self.resets_in(name, &member)?);
             record::append(&mut records, name, &member, &header)?;
-            packed.note_deadline(member.deadline_ms());
+            self.note_deadline(member.deadline_ms());
+            revived.extend(former);
         }
-        packed.fill(&records, members.len());
-        packed.note_written(me, write.stamp(), None);
-        Some(packed)
+        self.drop_tombstones(revived);
+        self.add_to_reset_digest(resets);
+        self.fill(&records, members.len());
+        self.note_written(me, write.stamp(), None);
+        Some(())
+    }
+
+    /// Removes a member as [`Collection::remove`](super::Collection::remove) does, and keeps its
+    /// tombstone. Returns whether it existed, or `None` if that needs the full form.
+    pub(super) fn remove_observed(&mut self, name: &[u8], gc_cycle: GcCycle) -> Option<bool> {
+        let mut exists = false;
+        let upserted = self.upsert(name, gc_cycle, |member, before| {
+            exists = before == Stored::Live;
+            (exists && V::IS_MAP).then(|| member.delete())?;
+            Some(Stored::Removed { is_unsent: true })
+        });
+        (upserted.is_ok() || !exists).then_some(exists)
     }
 
     /// Implements [`Compact::overwrite`](super::Compact::overwrite).
@@ -77,7 +98,7 @@ impl<V: Value> Packed<V> {
         let dot = PackedDot { by: me as u16, stamp: write.stamp(), expiry };
         let mut changed = Scratch::new();
         record::append_with::<V, _>(&mut changed, name, |out| {
-            body.append_dots_with(out, dot, self.created())?;
+            body.append_dots_with(out, dot, self.base())?;
             out.extend_from_slice(bytes);
             Some(())
         })?;
@@ -92,7 +113,10 @@ impl<V: Value> Packed<V> {
     pub(super) fn begin_write(&mut self, write: &Write) -> Option<usize> {
         if self.is_empty() {
             let created = self.created().max(write.stamp());
-            *self = Packed::new(created, write.tombstones != Tombstones::Drop);
+            match self.has_resets() {
+                true => self.put_created(created),
+                false => *self = Packed::new(created, write.tombstones != Tombstones::Drop),
+            }
         }
         self.begin_dot_range(write.replica())
     }
@@ -145,11 +169,30 @@ impl<V: Value> Packed<V> {
     pub(super) fn begin_dot_range(&mut self, me: Replica) -> Option<usize> {
         let index = self.index_of(me)?;
         if self.is_tracked() && self.drained_by() != index {
-            let drained = self.latest_of(me).max(self.seen(index));
+            let drained = self.latest_of(me).max(self.latest_dead_of(me)).max(self.seen(index));
             self.put_drained(index, drained);
             self.put_only_changed(None);
         }
         Some(index)
+    }
+
+    /// The stamp of the latest dead dot of `me`, or of any of its dots in a member that has one.
+    fn latest_dead_of(&self, me: Replica) -> Stamp {
+        if !self.has_resets() {
+            return Stamp::NEVER;
+        }
+        let (header, mut latest) = (self.header(), Stamp::NEVER);
+        let mut raise = |tag: Tag| {
+            if me.has_written_as(tag.replica) {
+                latest = latest.max(tag.stamp);
+            }
+        };
+        let partly_reset = self.records().map(|it| it.body()).filter(|it| it.has_resets());
+        partly_reset.for_each(|body| body.for_each_tag(&header, &mut raise));
+        for member in self.tombstones().map(|it| self.removed_member(it)) {
+            member.dots().iter().for_each(|dot| raise(dot.tag()));
+        }
+        latest
     }
 }
 

@@ -115,5 +115,5 @@ impl<V: Value> Collection<V> {
 /// Whether a member is kept when it expires. One with a dead dot always is, because the addition
 /// that was removed may still arrive, with a later deadline.
 fn leaves_tombstone<V: Value>(member: &Member<V>) -> bool {
-    V::LEAVES_TOMBSTONES || member.partly_reset() > 0
+    V::LEAVES_TOMBSTONES || member.is_partly_reset()
 }

@@ -23,6 +23,7 @@
 use super::counting::is_blank;
 use super::dots::{Dot, DotState, Dots};
 use super::expiry::Expiry;
+use super::layout::table::MemberRef;
 use super::member::Member;
 use super::{Collection, CollectionDelta, Compact, MemberDeadline, Structured, Tombstone, Value};
 use crate::deadline::SAME_REQUEST_MS;
@@ -256,12 +257,16 @@ impl<V: Value> Member<V> {
 impl<V: Value> Collection<V> {
     /// What has to be merged into a member before `theirs` is. Expired members must be purged.
     fn amendment(&self, name: &[u8], theirs: &Member<V>, now_ms: u64) -> Option<Member<V>> {
-        if let Some(Tombstone { member: mine, .. }) = self.tombstones.get(name) {
+        if (theirs.is_recreated() || self.tombstones.may_have_expired())
+            && let Some(Tombstone { member: mine, .. }) = self.tombstones.get(name)
+        {
             let reset = mine.ended_before(theirs).or_else(|| theirs.unrestored_by(&mine));
             return reset.or_else(|| mine.revived_by(theirs));
         }
-        let may_conflict =
-            theirs.is_recreated() || self.has_reset_parts() && theirs.partly_reset() > 0;
+        // A member that was created again has no record.
+        let is_unpacked = || matches!(self.members.get(name), Some(MemberRef::Unpacked(_)));
+        let may_conflict = theirs.is_recreated()
+            || self.has_reset_parts() && theirs.is_partly_reset() && is_unpacked();
         let mine = may_conflict.then(|| self.live_member(name))??;
         let unrestored = mine.unrestored_by(theirs).or_else(|| theirs.unrestored_by(&mine));
         unrestored.or_else(|| mine.restored_for(theirs, now_ms))
@@ -303,6 +308,7 @@ impl<V: Value> Compact<V> {
     #[inline]
     pub(super) fn may_need_amendment(&self, delta: &CollectionDelta<'_, V>) -> bool {
         let may_need = |(name, theirs): &(&[u8], Member<V>)| match self {
+            // A packed collection has no expired member, and none that was created again.
             Compact::Packed(_) => theirs.is_recreated(),
             Compact::Full(full) => full.amendment(name, theirs, u64::MAX).is_some(),
         };

@@ -103,7 +103,9 @@ impl<V: Value> Collection<V> {
     /// As [`Collection::search_foldable`], for a type whose table describes its series.
     fn search_parts(&self, retired: &RetiredWriters, cursor: u64, count: usize) -> FoldSearch {
         let can_be_pruned = cursor == 0 && self.pruned_context(retired).is_some();
-        let (cursor, names) = self.members.scan(cursor, count);
+        let in_series = if cursor == 0 { self.series.long_lived() } else { Vec::new() };
+        let (cursor, mut names) = self.members.scan(cursor, count);
+        names.extend(in_series.iter().map(|name| &**name));
         let mut writers = self.tracking.iter().flat_map(|it| it.seen.tags()).map(|it| it.replica);
         let is_postponed = writers.any(|it| retired.contains(it) && V::has_in_series(self, it));
         let is_foldable = |name: &&[u8]| V::fold_of(self, name, retired).is_some();

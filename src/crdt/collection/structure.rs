@@ -46,7 +46,7 @@ pub(crate) trait Structured: Value {
     const RECORDS_GAPS: bool = Self::IS_STREAM;
 
     /// Whether nearly all members are removed soon. A node without peers then keeps no tombstones
-    /// even in a large collection, and its log records each removal instead.
+    /// even of members with deadlines, and its log records each removal instead.
     const LOGS_REMOVALS: bool = Self::IS_STREAM;
 
     /// Whether a packed member may take more than 254 bytes, which makes lookups by name slow.

@@ -16,7 +16,7 @@ use std::ops::Range;
 /// A longer block is split.
 const BYTES_MAX: usize = 512;
 
-const WRITTEN_HERE: &str = "the bytes are those that `TombstoneBlock::insert` has written";
+const WRITTEN_HERE: &str = "the bytes are those that `TombstoneRecord::append` has written";
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct TombstoneBlock {
@@ -38,6 +38,50 @@ impl<'a> TombstoneRecord<'a> {
     pub(super) fn of(body: &'a [u8]) -> TombstoneRecord<'a> {
         let name = TombstoneRecord { position: 0, body }.name();
         TombstoneRecord { position: scan_position(name), body }
+    }
+
+    /// The records in a sequence of them, each with the range of its bytes.
+    #[inline]
+    pub(super) fn all_in(
+        bytes: &'a [u8],
+    ) -> impl Iterator<Item = (Range<usize>, TombstoneRecord<'a>)> {
+        let mut from = Reader::new(bytes);
+        std::iter::from_fn(move || {
+            let start = bytes.len() - from.rest().len();
+            let position = u32::from_le_bytes(from.array().ok()?);
+            let body = from.bytes().ok()?;
+            Some((start..bytes.len() - from.rest().len(), TombstoneRecord { position, body }))
+        })
+    }
+
+    /// Appends the record of a tombstone whose member has this position in scan order.
+    pub(super) fn append<V: Value>(
+        out: &mut Vec<u8>,
+        (position, name): (u32, &[u8]),
+        Tombstone { member, gc_cycle }: &Tombstone<V>,
+        base_ms: u64,
+    ) {
+        let (start, has_dots) = (out.len(), !member.dots().is_empty());
+        out.extend_from_slice(&position.to_le_bytes());
+        out.push(0);
+        let (body_at, mut body) = (out.len(), Encoder::in_memory(base_ms, std::mem::take(out)));
+        body.varint(u64::from(gc_cycle.0) << 1 | u64::from(has_dots));
+        if has_dots {
+            encode_member(&mut body, name, member);
+        } else {
+            body.bytes(name);
+            member.value.encode(&mut body);
+        }
+        *out = body.finish();
+        let len = (out.len() - body_at) as u64;
+        if varint_len(len) > 1 {
+            out.splice(body_at..body_at, std::iter::repeat_n(0, varint_len(len) - 1));
+        }
+        write_varint(&mut out[body_at - 1..][..varint_len(len)], len);
+        debug_assert!(
+            TombstoneRecord::all_in(&out[start..])
+                .all(|(_, it)| it.decode::<V>(base_ms).member == *member)
+        );
     }
 
     fn head(self) -> (u64, &'a [u8]) {
@@ -86,25 +130,14 @@ impl TombstoneBlock {
     pub(super) fn insert<V: Value>(
         &mut self,
         (position, name): (u32, &[u8]),
-        Tombstone { member, gc_cycle }: &Tombstone<V>,
+        tombstone: &Tombstone<V>,
         base_ms: u64,
         is_only: bool,
     ) -> bool {
-        let (mut scratch, has_dots) = (Scratch::new(), !member.dots().is_empty());
-        let mut body = Encoder::in_memory(base_ms, std::mem::take(&mut *scratch));
-        body.varint(u64::from(gc_cycle.0) << 1 | u64::from(has_dots));
-        if has_dots {
-            encode_member(&mut body, name, member);
-        } else {
-            body.bytes(name);
-            member.value.encode(&mut body);
-        }
-        *scratch = body.finish();
-        let body = scratch.as_slice();
-        debug_assert_eq!(TombstoneRecord { position, body }.decode(base_ms).member, *member);
+        let mut record = Scratch::new();
+        TombstoneRecord::append(&mut record, (position, name), tombstone, base_ms);
         let old = self.locate(position, name).map_or_else(|at| at..at, |(range, _)| range);
-        let head_len = size_of::<u32>() + varint_len(body.len() as u64);
-        let (before, end) = (self.len(), old.start + head_len + body.len());
+        let (before, end) = (self.len(), old.start + record.len());
         let len = before - old.end + end;
         if len > self.bytes.capacity() {
             let doubled = if is_only { (2 * len).min(BYTES_MAX) } else { 0 };
@@ -112,12 +145,9 @@ impl TombstoneBlock {
         }
         self.bytes.resize(len.max(before), 0);
         self.bytes.copy_within(old.end..before, end);
-        let (head, rest) = self.bytes[old.start..end].split_at_mut(head_len);
-        head[..size_of::<u32>()].copy_from_slice(&position.to_le_bytes());
-        write_varint(&mut head[size_of::<u32>()..], body.len() as u64);
-        rest.copy_from_slice(body);
+        self.bytes[old.start..end].copy_from_slice(&record);
         self.bytes.truncate(len);
-        self.note(*gc_cycle);
+        self.note(tombstone.gc_cycle);
         old.is_empty()
     }
 
@@ -198,12 +228,6 @@ impl TombstoneBlock {
 
     /// The records, each with the range of its bytes.
     fn located(&self) -> impl Iterator<Item = (Range<usize>, TombstoneRecord<'_>)> {
-        let mut from = Reader::new(&self.bytes);
-        std::iter::from_fn(move || {
-            let start = self.len() - from.rest().len();
-            let position = u32::from_le_bytes(from.array().ok()?);
-            let body = from.bytes().ok()?;
-            Some((start..self.len() - from.rest().len(), TombstoneRecord { position, body }))
-        })
+        TombstoneRecord::all_in(&self.bytes)
     }
 }

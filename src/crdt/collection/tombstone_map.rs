@@ -49,6 +49,8 @@ struct Blocks {
     base_ms: u64,
     count: usize,
     bytes: usize,
+    /// Whether some tombstone may be a member that has only expired.
+    may_have_expired: bool,
     /// The block that begins at position 0. Most collections need no other.
     first: TombstoneBlock,
     /// The other blocks by their first positions.
@@ -114,6 +116,11 @@ impl<V: Value> TombstoneMap<V> {
         self.blocks.as_deref().into_iter().for_each(prefetch);
     }
 
+    /// Returns false only if no tombstone is a member that has only expired.
+    pub(super) fn may_have_expired(&self) -> bool {
+        self.blocks.as_ref().is_some_and(|blocks| blocks.may_have_expired)
+    }
+
     /// Whether all tombstones are in blocks, so that [`TombstoneMap::copy_to`] misses none.
     pub(super) fn is_encoded(&self) -> bool {
         self.table.is_none()
@@ -132,12 +139,29 @@ impl<V: Value> TombstoneMap<V> {
         }
         let mut blocks =
             Box::new(Blocks { base_ms: from.stamp()?.ms(), count, ..Blocks::default() });
+        blocks.may_have_expired = true;
         for left in (1..=count).rev() {
             let room = from.reader().rest().len() + left * size_of::<u32>();
             let record = TombstoneRecord::of(from.bytes()?);
             blocks.edit(record.position, |block| block.push(record, room));
         }
         Ok(TombstoneMap { blocks: Some(blocks), table: None })
+    }
+
+    /// A map with copies of these records of removed members, which may come in any order.
+    pub(super) fn of_records(bytes: &[u8], base_ms: u64) -> TombstoneMap<V> {
+        if bytes.is_empty() {
+            return TombstoneMap::default();
+        }
+        let mut records: Vec<_> = TombstoneRecord::all_in(bytes).map(|(_, it)| it).collect();
+        records.sort_unstable_by_key(|record| record.position);
+        let mut blocks = Box::new(Blocks { base_ms, count: records.len(), ..Blocks::default() });
+        let mut room = bytes.len();
+        for record in records {
+            blocks.edit(record.position, |block| block.push(record, room));
+            room -= record.body.len();
+        }
+        TombstoneMap { blocks: Some(blocks), table: None }
     }
 
     pub(super) fn get(&self, name: &[u8]) -> Option<Tombstone<V>> {
@@ -170,6 +194,7 @@ impl<V: Value> TombstoneMap<V> {
         let new = || Blocks { base_ms: tombstone.member.max_stamp().ms(), ..Blocks::default() };
         let blocks = self.blocks.get_or_insert_with(|| new().into());
         let (base_ms, position) = (blocks.base_ms, scan_position(name));
+        blocks.may_have_expired |= tombstone.member.is_live();
         let is_only = blocks.others.is_empty();
         let is_new =
             blocks.edit(position, |it| it.insert((position, name), tombstone, base_ms, is_only));

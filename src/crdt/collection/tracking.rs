@@ -53,10 +53,8 @@ pub(super) struct DeltaTracking {
     /// The hash of the name of the *busy* member, whose counts are rewritten in place. It changes
     /// far more often than the digest is read, so readers add its part.
     busy: Option<NonZeroU64>,
-    /// The number of dead dots and reset values within live members.
-    partly_reset: usize,
     /// The sum of the hashes of the dead dots and reset values within live members. It changes
-    /// whenever another dot of a live member dies.
+    /// whenever another dot of a live member dies, and is 0 if there are none.
     pub(crate) reset_digest: u64,
 }
 
@@ -116,7 +114,7 @@ impl DeltaTracking {
     }
 
     pub(crate) fn has_reset_parts(&self) -> bool {
-        self.partly_reset > 0
+        self.reset_digest != 0
     }
 
     /// Whether no change waits for the next delta.
@@ -201,11 +199,7 @@ impl DeltaTracking {
         if let Some(digest) = self.digest_with(name) {
             *digest = digest.wrapping_add(digest_of(name, member));
         }
-        let reset_parts = member.partly_reset();
-        if reset_parts > 0 {
-            self.partly_reset += reset_parts;
-            self.reset_digest = self.reset_digest.wrapping_add(digest_of_reset(name, member));
-        }
+        self.reset_digest = self.reset_digest.wrapping_add(digest_of_reset(name, member));
     }
 
     /// Subtracts a live member from the running sums, before it is changed or removed.
@@ -213,11 +207,7 @@ impl DeltaTracking {
         if let Some(digest) = self.digest_with(name) {
             *digest = digest.wrapping_sub(digest_of(name, member));
         }
-        let reset_parts = member.partly_reset();
-        if reset_parts > 0 {
-            self.partly_reset -= reset_parts;
-            self.reset_digest = self.reset_digest.wrapping_sub(digest_of_reset(name, member));
-        }
+        self.reset_digest = self.reset_digest.wrapping_sub(digest_of_reset(name, member));
     }
 
     /// The heap bytes, including the struct itself, which is boxed.
@@ -241,10 +231,9 @@ impl DeltaTracking {
         self.digest = OnceLock::new();
     }
 
-    /// Clears the sums of the dead dots and reset values within live members, after all of these
+    /// Clears the sum of the dead dots and reset values within live members, after all of these
     /// were dropped.
     pub(crate) fn clear_reset_parts(&mut self) {
-        self.partly_reset = 0;
         self.reset_digest = 0;
     }
 
@@ -304,7 +293,6 @@ impl DeltaTracking {
             // These fields are 0 if there are no live members.
             digest: _,
             busy: _,
-            partly_reset: _,
             reset_digest: _,
             // This field can be computed from the tombstones.
             latest_dots: _,
@@ -382,15 +370,38 @@ pub(super) fn full_digest_of<V: Value>(name: &[u8], member: &Member<V>) -> u64 {
     member.dots().iter().map(of_dot).fold(value, u64::wrapping_add)
 }
 
-/// The digest of the dead dots and the reset part of the value of a live member.
-fn digest_of_reset<V: Value>(name: &[u8], member: &Member<V>) -> u64 {
-    let seed = xxh3_64(name);
+/// The digest of the dead dots and the reset part of the value of a live member. It is 0 if there
+/// are none.
+#[inline]
+pub(super) fn digest_of_reset<V: Value>(name: &[u8], member: &Member<V>) -> u64 {
     let dead = member.dots().iter().filter(|dot| !dot.is_live());
-    let value = match member.value.tombstones_hash() {
+    match dead.fold(member.value.reset_mark(), |hash, dot| hash_tag(hash, dot.tag())) {
         0 => 0,
-        mark => xxh3_64_with_seed(&mark.to_le_bytes(), seed),
-    };
-    dead.fold(value, |sum: u64, dot| sum.wrapping_add(hash_dot(seed, dot)))
+        hash => xxh3_64_with_seed(name, hash).max(1),
+    }
+}
+
+/// Computes [`Members::tombstones_hash`](crate::Members::tombstones_hash). An empty collection
+/// counts as reset, so that it is collected.
+#[inline]
+pub(super) fn hash_of_resets(
+    reset_digest: u64,
+    is_empty: bool,
+    reset_vector: impl ExactSizeIterator<Item = Tag>,
+) -> u64 {
+    if reset_digest == 0 && !is_empty && reset_vector.len() == 0 {
+        return 0;
+    }
+    // Every write calls this several times, and a streaming hasher takes long to set up.
+    let head = xxh3_64_with_seed(&reset_digest.to_le_bytes(), is_empty.into());
+    reset_vector.fold(head, hash_tag).max(1)
+}
+
+/// Continues a hash with a tag. The result is not 0.
+#[inline]
+pub(crate) fn hash_tag(hash: u64, Tag { stamp, replica }: Tag) -> u64 {
+    let words = [stamp.0, u64::from(replica.node) << 32 | u64::from(replica.epoch)];
+    xxh3_64_with_seed(words.map(u64::to_le_bytes).as_flattened(), hash).max(1)
 }
 
 fn hash_dot(seed: u64, dot: &Dot) -> u64 {

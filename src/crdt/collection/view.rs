@@ -3,7 +3,8 @@
 use super::{Collection, Compact, Packed, PackedValue, Value};
 use crate::{Key, Tombstones, Write};
 use either::{Either, Left, Right, for_both as either};
-use headcount_base::{Replica, Tag};
+use headcount_base::{Name, Replica, Tag};
+use smallvec::SmallVec;
 use std::cell::OnceCell;
 
 /// A collection as a reader sees it.
@@ -99,6 +100,16 @@ impl<V: Value<Series = ()>> MembersView<'_, V> {
     /// The names of the members.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = &[u8]> + Clone {
         self.either().map_either(Packed::iter, Collection::iter)
+    }
+
+    /// Returns the names that `pick` chooses by the names of all members. A full collection
+    /// remembers them until it gains a member, so some may have been removed since. All callers
+    /// have to pick by the same rule.
+    pub fn picked(&self, pick: impl FnOnce() -> SmallVec<Name, 1>) -> SmallVec<Name, 1> {
+        match self.either() {
+            Left(_) => pick(),
+            Right(all) => SmallVec::clone(all.members.picked.get_or_init(|| Box::new(pick()))),
+        }
     }
 
     /// The upper bound of the members' numbers, by which members are drawn at random. Not every

@@ -1,10 +1,12 @@
 //! The overlays of a counter: bits and HyperLogLog registers over its base.
 
 use super::Counter;
+use crate::overlay::WrittenCells;
 use crate::{
-    BitOverlay, Due, Overlays, Register, RegisterOverlay, StringParts, Tombstones, Visible, Write,
+    BitOverlay, CellKind, CellsDelta, Due, Overlays, Register, RegisterOverlay, StringParts,
+    Tombstones, Visible, Write,
 };
-use headcount_base::Replica;
+use headcount_base::{Replica, prefetch};
 
 impl Counter {
     /// The bits over the string, if any are live.
@@ -21,6 +23,33 @@ impl Counter {
     /// Whether bits or registers are live.
     pub(crate) fn is_overlaid(&self) -> bool {
         self.overlays.as_ref().is_some_and(|overlays| overlays.has_value())
+    }
+
+    /// The kind of the visible overlay cells, unless the counter has counter cells too.
+    #[inline]
+    pub(crate) fn shown_cells(&self) -> Option<CellKind> {
+        let overlays = self.overlays.as_ref().filter(|_| self.has_no_counter_cells())?;
+        match overlays.bits.has_value() {
+            true => Some(CellKind::Bits),
+            false => overlays.registers.has_value().then_some(CellKind::Registers),
+        }
+    }
+
+    #[inline]
+    fn has_no_counter_cells(&self) -> bool {
+        self.cells.is_empty() && self.floats.is_empty()
+    }
+
+    /// Prefetches the overlays.
+    #[inline]
+    pub fn load_overlays(&self) {
+        self.overlays.iter().for_each(|overlays| prefetch(&**overlays));
+    }
+
+    /// Prefetches what the overlays point to, once [`Counter::load_overlays`] has run.
+    pub fn load_overlay_cells(&self) {
+        self.bits().into_iter().for_each(BitOverlay::load);
+        self.registers().into_iter().for_each(RegisterOverlay::load);
     }
 
     /// Whether a replica of `node` has written live bits or registers.
@@ -80,10 +109,10 @@ impl Counter {
         self.bits().and_then(|bits| bits.visible().get(position)).unwrap_or_else(below)
     }
 
-    /// Writes one bit over the string.
-    pub(crate) fn put_bit(&mut self, write: &Write, position: u32, bit: bool) {
+    /// The bits over the string, for a write of some.
+    pub(crate) fn bits_to_write(&mut self, write: &Write) -> &mut BitOverlay {
         self.note_creation(write.stamp());
-        self.overlays.get_or_insert_default().bits.put(write, position.into(), bit);
+        &mut self.overlays.get_or_insert_default().bits
     }
 
     /// The registers over the string, for a write that raises some.
@@ -110,6 +139,24 @@ impl Counter {
             floats: self.floats.clone(),
             overlays: Some(part).filter(|part| *part != Overlays::default()).map(Box::new),
         }
+    }
+
+    /// As [`Counter::take_delta`], if the delta has only some new overlay cells.
+    pub(crate) fn take_written(&mut self, me: Replica) -> Option<(CellKind, WrittenCells)> {
+        self.has_no_counter_cells().then_some(())?;
+        self.overlays.as_mut()?.take_written(me, &self.base)
+    }
+
+    /// The counter that a delta stands for.
+    pub(crate) fn of_cells(delta: &CellsDelta) -> Counter {
+        let overlays = Some(Box::new(Overlays::of_written(delta.kind, &delta.cells)));
+        Counter { created: delta.created, overlays, ..Counter::default() }
+    }
+
+    /// Merges the cells of a delta if they are all new, and returns whether it has.
+    pub(crate) fn merge_written(&mut self, theirs: &CellsDelta, tombstones: Tombstones) -> bool {
+        let overlays = self.overlays.as_mut();
+        overlays.is_some_and(|it| it.merge_written(theirs.kind, &theirs.cells, tombstones))
     }
 
     /// The current state of the counter. If it has overlays, the result includes only those overlay

@@ -4,8 +4,8 @@ use super::Counter;
 use crate::LoneCount;
 use crate::wire::{Decoder, Encoder, flag_if};
 use crate::{
-    Count, CounterCell, DeadlineRegister, FloatCell, Overlays, Plain, PlainCell, Register,
-    ReplicaMap,
+    CellsDelta, Count, CounterCell, DeadlineRegister, Deletion, FloatCell, Overlays, Plain,
+    PlainCell, Register, ReplicaMap,
 };
 use headcount_base::codec::{Malformed, put_varint_128};
 use headcount_base::decimal::Decimal;
@@ -165,6 +165,17 @@ impl Encoder {
         self.replica(tag.replica);
     }
 
+    pub(crate) fn deleted_counter(&mut self, &Deletion { created, added, .. }: &Deletion) {
+        if added == 0 {
+            return self.reset_base(created);
+        }
+        self.byte(CREATED | CELLS);
+        self.stamp(created.stamp);
+        self.cell_head(created.replica, RESET, created.stamp, created.stamp);
+        self.varint(added);
+        self.varint(0);
+    }
+
     /// Writes the counter of a [`Count`].
     pub(crate) fn count(&mut self, count: &Count) {
         self.byte(flag_if(count.created != Stamp::NEVER, CREATED) | CELLS);
@@ -174,6 +185,15 @@ impl Encoder {
         for (left, (replica, cell)) in (0..count.cells.len()).rev().zip(&count.cells) {
             self.plain_cell(*replica, *cell, count.created, flag_if(left > 0, MORE));
         }
+    }
+
+    /// Writes the counter of a [`CellsDelta`].
+    pub(crate) fn cells_delta(&mut self, delta: &CellsDelta) {
+        self.byte(flag_if(delta.created != Stamp::NEVER, CREATED) | OVERLAYS);
+        if delta.created != Stamp::NEVER {
+            self.stamp(delta.created);
+        }
+        Overlays::encode_written(delta.kind, &delta.cells, self);
     }
 
     /// Begins a cell of any kind: its replica and flags, and the stamp at which it was opened.
@@ -207,6 +227,28 @@ impl<'a> Decoder<'a> {
         Ok(Some(Tag::new(self.stamp()?, self.replica()?)).filter(|tag| tag.stamp != Stamp::NEVER))
     }
 
+    /// Reads the counter of a [`Deletion`]. Returns `None` if the counter has another shape.
+    pub(crate) fn deleted_counter(
+        &mut self,
+        id: Tag,
+        deadline: DeadlineRegister,
+    ) -> Result<Option<Deletion>, Malformed> {
+        let start = self.checkpoint();
+        if let Some(created) = self.reset_base()? {
+            return Ok(Some(Deletion { id, deadline, created, added: 0 }));
+        }
+        self.roll_back(start);
+        if self.byte()? != CREATED | CELLS {
+            return Ok(None);
+        }
+        let (stamp, (replica, flags)) = (self.stamp()?, self.replica_and(CELL_BITS)?);
+        if flags != OPENED_AT_CREATION | RESET || stamp == Stamp::NEVER {
+            return Ok(None);
+        }
+        let (created, added, left) = (Tag::new(stamp, replica), self.varint()?, self.varint()?);
+        Ok((added > 0 && left == 0).then_some(Deletion { id, deadline, created, added }))
+    }
+
     /// Reads the counter of a [`Count`] into one that has no cells. Returns false if the counter
     /// has another shape.
     #[inline]
@@ -227,6 +269,20 @@ impl<'a> Decoder<'a> {
                 return Ok(true);
             }
         }
+    }
+
+    /// Reads the counter of a [`CellsDelta`]. Returns `None` if the counter has another shape.
+    pub(crate) fn cells_delta(
+        &mut self,
+        id: Tag,
+        deadline: DeadlineRegister,
+    ) -> Result<Option<CellsDelta>, Malformed> {
+        if self.byte()? != CREATED | OVERLAYS {
+            return Ok(None);
+        }
+        let (created, mut cells) = (self.stamp()?, Default::default());
+        let kind = Overlays::read_written(&mut cells, self)?;
+        Ok(kind.map(|kind| CellsDelta { id, deadline, created, kind, cells }))
     }
 
     /// Reads a counter that has only the increments of `writer`. Returns `None` for any other.

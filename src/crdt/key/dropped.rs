@@ -5,7 +5,7 @@
 
 use super::Key;
 use crate::wire::{Decoder, Encoder};
-use crate::{Due, Generation, Kind};
+use crate::{CollectedMembers, Due, Generation, Kind};
 use headcount_base::codec::Malformed;
 use headcount_base::{Name, Stamp, Tag};
 use smallvec::SmallVec;
@@ -31,6 +31,19 @@ pub(super) enum DroppedPart {
 }
 
 impl Dropped {
+    /// The whole generation with this id.
+    pub fn generation(id: Tag) -> Dropped {
+        Dropped([(id, DroppedPart::Generation)].into())
+    }
+
+    /// Parts of the only collection of the generation with this id.
+    pub fn members(id: Tag, kind: Kind, collected: CollectedMembers) -> Dropped {
+        let CollectedMembers { removed, has_resets } = collected;
+        let members = (!removed.is_empty()).then_some(DroppedPart::Members(kind, removed));
+        let parts = members.into_iter().chain(has_resets.then_some(DroppedPart::Resets));
+        Dropped(parts.map(|part| (id, part)).collect())
+    }
+
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

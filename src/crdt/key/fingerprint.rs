@@ -2,6 +2,7 @@
 //! to find the keys in which they differ.
 
 use super::Key;
+use crate::Count;
 use crate::canonical::CanonicalForm;
 
 impl Key {
@@ -27,6 +28,17 @@ impl Key {
                 }
             });
         }
+        form.fingerprint(name)
+    }
+}
+
+impl Count {
+    /// As [`Key::fingerprint`] before the deadline, without building the key.
+    pub fn fingerprint(&self, name: &[u8]) -> u64 {
+        let mut form = CanonicalForm::new();
+        form.generation(self.id, &self.deadline, Some(self.created));
+        form.counter_created(self.created);
+        self.cells.iter().for_each(|(replica, cell)| form.cell(*replica, &cell.to_cell()));
         form.fingerprint(name)
     }
 }

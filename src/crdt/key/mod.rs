@@ -1,5 +1,6 @@
 //! Keys: their generations, and what users see of them.
 
+mod cells_delta;
 mod collect;
 mod delta;
 mod dropped;
@@ -19,6 +20,7 @@ mod stale_update;
 mod tombstones;
 mod wire;
 
+pub use cells_delta::CellsDelta;
 pub use dropped::Dropped;
 pub use external::ExternalWrite;
 pub use offers::Adoption;
@@ -66,6 +68,7 @@ impl Key {
     }
 
     /// The generation of a key that has exactly one.
+    #[inline]
     pub fn only_generation(&self) -> Option<&Generation> {
         match &self.generations[..] {
             [only] => Some(only),
@@ -104,6 +107,9 @@ impl Key {
 
     /// The visible type, or `None` if the key does not exist for users.
     pub fn kind(&self, now_ms: u64) -> Option<Kind> {
+        if let Some(only) = self.only_string() {
+            return (!only.is_past(now_ms) && only.counter.has_value()).then_some(Kind::String);
+        }
         self.present(now_ms).flat_map(Generation::live_types).max().map(|(_, kind)| kind)
     }
 

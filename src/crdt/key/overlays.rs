@@ -2,7 +2,7 @@
 
 use super::{Deadline, Key};
 use crate::hll::Registers;
-use crate::{Generation, Raised, RegisterOverlay, Write};
+use crate::{CellKind, Generation, LayeredBase, Raised, RegisterOverlay, Write};
 
 impl Generation {
     /// Whether bits or registers are live.
@@ -26,25 +26,37 @@ impl Generation {
 }
 
 impl Key {
+    /// The visible string as a base with bits over it ([`StringParts::layered`]).
+    ///
+    /// [`StringParts::layered`]: crate::StringParts::layered
+    #[inline]
+    pub fn layered(&self, now_ms: u64) -> Option<LayeredBase<'_>> {
+        match self.only_string() {
+            Some(only) if !only.is_past(now_ms) => LayeredBase::of(&only.counter),
+            _ => self.reading(now_ms)?.layered(),
+        }
+    }
+
     /// Writes bits over the visible string (SETBIT, BITFIELD). The value of a counter or
     /// HyperLogLog is first written as the base, as by SET.
     ///
     /// A cleared bit is also cleared in older generations that have it set. Otherwise it would
     /// come back when the newest one expires.
     pub fn put_bits(&mut self, write: &Write, bits: impl IntoIterator<Item = (u32, bool)>) {
-        self.clear_deadlines_if_missing(write);
-        self.flatten_if(write, Generation::blocks_bits);
-        self.writable(write);
-        let Some((newest, older)) = self.split_newest() else { return };
+        self.prepare_for(write, CellKind::Bits);
+        let mut bits = bits.into_iter().peekable();
+        let Some((newest, older)) = self.split_newest().filter(|_| bits.peek().is_some()) else {
+            return;
+        };
+        let overlay = newest.counter.bits_to_write(write);
         for (position, bit) in bits {
-            newest.counter.put_bit(write, position, bit);
+            overlay.put(write, position.into(), bit);
             let is_set = |old: &&mut Generation| {
                 !bit && !old.is_past(write.now_ms) && old.counter.shows_bit(position)
             };
-            older
-                .iter_mut()
-                .filter(is_set)
-                .for_each(|old| old.counter.put_bit(write, position, bit));
+            for old in older.iter_mut().filter(is_set) {
+                old.counter.bits_to_write(write).put(write, position.into(), bit);
+            }
         }
     }
 
@@ -64,9 +76,20 @@ impl Key {
     }
 
     fn registers_to_raise(&mut self, write: &Write) -> &mut RegisterOverlay {
+        self.prepare_for(write, CellKind::Registers).counter.registers_to_raise(write)
+    }
+
+    /// Returns the generation that receives cells of this kind, and flattens what would hide them.
+    fn prepare_for(&mut self, write: &Write, kind: CellKind) -> &mut Generation {
+        if self.takes_cells(kind) && !self.generations[0].is_past(write.now_ms) {
+            return &mut self.generations[0];
+        }
         self.clear_deadlines_if_missing(write);
-        self.flatten_if(write, Generation::blocks_registers);
-        self.writable(write).counter.registers_to_raise(write)
+        match kind {
+            CellKind::Bits => self.flatten_if(write, Generation::blocks_bits),
+            CellKind::Registers => self.flatten_if(write, Generation::blocks_registers),
+        }
+        self.writable(write)
     }
 
     /// Replaces the value by its visible string, as a SET of that string would, if `blocks` is true

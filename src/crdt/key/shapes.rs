@@ -1,10 +1,10 @@
 //! The forms in which a key's changes are encoded and decoded. The common shapes need no [`Key`].
 
-use super::Key;
+use super::{CellsDelta, Key};
 use crate::wire::{Decoder, Encoder};
 use crate::{
-    Compact, Count, CountDelta, Counter, DeadlineRegister, Field, Members, MembersDelta, Plain,
-    StringPatch,
+    Compact, Count, CountDelta, Counter, DeadlineRegister, Deletion, Field, Members, MembersDelta,
+    Plain, StringPatch,
 };
 use headcount_base::{Replica, Stamp, Tag};
 use std::borrow::Cow;
@@ -13,6 +13,7 @@ use std::borrow::Cow;
 pub enum Delta<'a> {
     Plain(Plain<'a>),
     Count(&'a Count),
+    Deletion(Deletion),
     /// The id and the deadline of a key's only generation, and the changes of its only collection
     /// ([`Members::encode_delta`]).
     Members(Tag, DeadlineRegister, &'a dyn Members),
@@ -23,6 +24,7 @@ pub enum Delta<'a> {
     OwnCounts(Tag, DeadlineRegister, &'a Compact<Field>),
     /// The id of a hash that has never had a deadline, and this replica's count of one field.
     FieldCount(Tag, &'a CountDelta<'a>),
+    Cells(&'a CellsDelta),
     Key(&'a Key),
     /// A change within a long string.
     Patch(&'a StringPatch<'a>),
@@ -38,10 +40,12 @@ pub enum Delta<'a> {
 pub enum DecodedState<'a> {
     Plain(Plain<'a>),
     Count(Count),
+    Deletion(Deletion),
     /// The id, the deadline and the only collection of a key's only generation.
     Members(Tag, DeadlineRegister, MembersDelta<'a>),
     /// As `Members`, for a hash with one count of one field.
     FieldCount(Tag, DeadlineRegister, CountDelta<'a>),
+    Cells(CellsDelta),
     Key(Box<Key>),
     /// A change within a long string. It is no state by itself, so as a key it is empty.
     Patch(StringPatch<'a>),
@@ -69,12 +73,14 @@ impl DecodedState<'_> {
         match self {
             DecodedState::Plain(plain) => plain.max_stamp(),
             DecodedState::Count(count) => count.max_stamp(),
+            DecodedState::Deletion(deletion) => deletion.max_stamp(),
             DecodedState::Members(id, deadline, delta) => {
                 delta.max_stamp().max(deadline.tag().stamp).max(id.stamp)
             }
             DecodedState::FieldCount(id, deadline, delta) => {
                 delta.max_stamp().max(deadline.tag().stamp).max(id.stamp)
             }
+            DecodedState::Cells(cells) => cells.max_stamp(),
             DecodedState::Key(key) => key.max_stamp(),
             DecodedState::Patch(patch) => patch.stamp,
         }
@@ -96,7 +102,11 @@ impl DecodedState<'_> {
             DecodedState::Members(.., delta) => delta.for_each_name(visit),
             DecodedState::FieldCount(.., delta) => visit(delta.name()),
             DecodedState::Key(key) => key.for_each_member_name(visit),
-            DecodedState::Plain(_) | DecodedState::Count(_) | DecodedState::Patch(_) => {}
+            DecodedState::Plain(_)
+            | DecodedState::Count(_)
+            | DecodedState::Deletion(_)
+            | DecodedState::Cells(_)
+            | DecodedState::Patch(_) => {}
         }
     }
 
@@ -111,12 +121,14 @@ impl DecodedState<'_> {
         match self {
             DecodedState::Plain(plain) => plain.to_key(),
             DecodedState::Count(count) => count.to_key(),
+            DecodedState::Deletion(deletion) => deletion.to_key(),
             DecodedState::Members(id, deadline, delta) => {
                 Key::single(id, deadline, Counter::default(), delta.into_collections())
             }
             DecodedState::FieldCount(id, deadline, delta) => {
                 DecodedState::Members(id, deadline, delta.to_members()).into_key()
             }
+            DecodedState::Cells(cells) => cells.to_key(),
             DecodedState::Key(key) => *key,
             DecodedState::Patch(_) => Key::default(),
         }

@@ -52,6 +52,11 @@ impl Encoder {
                 self.head(count.id, &count.deadline);
                 self.count(count);
             }
+            Delta::Deletion(deletion) => {
+                self.byte(COUNTER | head_flags(deletion.id, &deletion.deadline));
+                self.head(deletion.id, &deletion.deadline);
+                self.deleted_counter(deletion);
+            }
             Delta::Members(id, deadline, members) => {
                 self.only_collection(*id, deadline, members.kind());
                 members.encode_delta(self);
@@ -67,6 +72,11 @@ impl Encoder {
             Delta::FieldCount(id, count) => {
                 self.only_collection(*id, &DeadlineRegister::default(), Kind::Hash);
                 count.encode(self);
+            }
+            Delta::Cells(cells) => {
+                self.byte(COUNTER | head_flags(cells.id, &cells.deadline));
+                self.head(cells.id, &cells.deadline);
+                self.cells_delta(cells);
             }
             Delta::Key(key) => self.key(key),
             Delta::Patch(patch) => {
@@ -216,9 +226,19 @@ impl<'a> Decoder<'a> {
         {
             return Ok(true);
         }
+        self.roll_back(start.clone());
+        if let Some(plain) = self.plain_counter(id, deadline)? {
+            *state = DecodedState::Plain(plain);
+            return Ok(true);
+        }
+        self.roll_back(start.clone());
+        if let Some(deletion) = self.deleted_counter(id, deadline)? {
+            *state = DecodedState::Deletion(deletion);
+            return Ok(true);
+        }
         self.roll_back(start);
-        let plain = self.plain_counter(id, deadline)?;
-        Ok(plain.map(|plain| *state = DecodedState::Plain(plain)).is_some())
+        let cells = self.cells_delta(id, deadline)?;
+        Ok(cells.map(|cells| *state = DecodedState::Cells(cells)).is_some())
     }
 
     /// Reads a whole key or a delta, to be merged into the local state.

@@ -4,8 +4,8 @@ use super::plane::{CHUNK_BYTES, Chunk, NO_BITS, Plane};
 use super::{Later, OverlayCells};
 use crate::vector::combine;
 use crate::wire::{Decoder, Encoder};
-use headcount_base::Replica;
 use headcount_base::codec::Malformed;
+use headcount_base::{Replica, prefetch};
 use std::ops::Range;
 
 const CHUNK_BITS: u32 = CHUNK_BYTES as u32 * 8;
@@ -44,10 +44,10 @@ impl Bitmap {
         }
     }
 
-    /// What these bits make of a range of bytes that are 0, if that is stored in one piece.
-    pub(crate) fn over_zeros(&self, range: Range<usize>) -> Option<&[u8]> {
-        let len = range.len();
-        self.ones.sections(range).next().map(|(_, ones)| ones).filter(|ones| ones.len() == len)
+    /// What these bits make of a range of bytes that are 0: the sections that may have a 1, each
+    /// with its offset from the range's start.
+    pub(crate) fn over_zeros(&self, range: Range<usize>) -> impl Iterator<Item = (usize, &[u8])> {
+        self.ones.sections(range)
     }
 
     /// Whether a range of bytes may have written bits.
@@ -104,6 +104,15 @@ impl OverlayCells for Bitmap {
         !value && *other
     }
 
+    fn to_byte(value: &bool) -> Option<u8> {
+        Some(u8::from(*value))
+    }
+
+    fn of_byte(byte: u8) -> bool {
+        byte != 0
+    }
+
+    #[inline]
     fn put(&mut self, position: u64, &bit: &bool) {
         let position = position as u32;
         if self.plane(bit).get(position) {
@@ -147,6 +156,16 @@ impl OverlayCells for Bitmap {
 
     fn is_empty(&self) -> bool {
         self.ones.is_empty() && self.zeros.is_empty()
+    }
+
+    fn load(&self) {
+        for plane in [&self.ones, &self.zeros] {
+            plane
+                .chunk(0)
+                .and_then(|first| first.get(..self.len_bytes))
+                .into_iter()
+                .for_each(prefetch);
+        }
     }
 
     fn digest(&self) -> u64 {

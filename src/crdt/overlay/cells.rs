@@ -5,12 +5,13 @@ use crate::wire::{Decoder, Encoder};
 use headcount_base::codec::Malformed;
 use headcount_base::{Replica, Stamp};
 use std::fmt::Debug;
+use std::hash::Hash;
 
 /// The visible cells of an overlay, without tags.
 pub trait OverlayCells: Clone + Debug + Default + PartialEq + Eq {
     /// The identity of an unstable cell. For bits it is the position, and the later write wins. For
     /// registers it is the position and the writer, and the highest rank of all writers is visible.
-    type Key: Copy + Ord + Debug + Default;
+    type Key: Copy + Ord + Hash + Debug + Default;
     /// What a cell writes.
     type Value: Clone + Debug + PartialEq;
     /// The highest valid position.
@@ -24,6 +25,10 @@ pub trait OverlayCells: Clone + Debug + Default + PartialEq + Eq {
     fn position(key: Self::Key) -> u64;
     /// Whether `value` lacks something that another value of the same cell has.
     fn is_below(value: &Self::Value, other: &Self::Value) -> bool;
+    /// The byte that encodes a value; `None` for that of a wide cell.
+    fn to_byte(value: &Self::Value) -> Option<u8>;
+    /// The value that `to_byte` has converted.
+    fn of_byte(byte: u8) -> Self::Value;
     /// Makes a value visible.
     fn put(&mut self, position: u64, value: &Self::Value);
     /// The positions at which `put` writes.
@@ -34,6 +39,8 @@ pub trait OverlayCells: Clone + Debug + Default + PartialEq + Eq {
     /// wins.
     fn join(&mut self, other: &Self, later: Option<Later>);
     fn is_empty(&self) -> bool;
+    /// Prefetches the cells, if they are few.
+    fn load(&self);
     /// The sum of the hashes of all cells, which is the same in every process.
     fn digest(&self) -> u64;
     fn heap_bytes(&self) -> usize;

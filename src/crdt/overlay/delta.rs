@@ -7,8 +7,9 @@
 //! two backups. The state that has seen all that the other has seen decides that bit.
 
 use super::{Overlay, OverlayCells, UnstableCell};
-use crate::{GcCycle, ReplicaMap};
+use crate::ReplicaMap;
 use headcount_base::{Replica, Stamp, Tag};
+use smallvec::SmallVec;
 
 /// This node's changes to an overlay since the last delta.
 #[derive(Clone, Debug)]
@@ -20,7 +21,7 @@ pub(super) struct UnsentChanges<K> {
 
 #[derive(Clone, Debug)]
 enum UnsentCells<K> {
-    Some(Vec<K>),
+    Some(SmallVec<K, 2>),
     /// All unstable cells that this node has written.
     AllUnstable,
     /// All cells of all writers.
@@ -29,7 +30,7 @@ enum UnsentCells<K> {
 
 impl<K> Default for UnsentChanges<K> {
     fn default() -> Self {
-        UnsentChanges { cells: UnsentCells::Some(Vec::new()), has_reset: false }
+        UnsentChanges { cells: UnsentCells::Some(SmallVec::new()), has_reset: false }
     }
 }
 
@@ -52,14 +53,26 @@ impl<K: Ord> UnsentChanges<K> {
         self.has_reset = true;
     }
 
+    /// The keys of the written cells in their order, if these cells are all that has to be sent.
+    pub(super) fn only_keys(&mut self) -> Option<&[K]> {
+        let UnsentCells::Some(keys) = &mut self.cells else { return None };
+        keys.sort_unstable();
+        keys.dedup();
+        (!self.has_reset).then_some(&keys[..])
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        !self.has_reset && matches!(&self.cells, UnsentCells::Some(keys) if keys.is_empty())
+    }
+
     pub(crate) fn is_all(&self) -> bool {
         matches!(self.cells, UnsentCells::All)
     }
 
     pub(crate) fn heap_bytes(&self) -> usize {
         match &self.cells {
-            UnsentCells::Some(keys) => keys.capacity() * size_of::<K>(),
-            UnsentCells::AllUnstable | UnsentCells::All => 0,
+            UnsentCells::Some(keys) if keys.spilled() => keys.capacity() * size_of::<K>(),
+            _ => 0,
         }
     }
 }
@@ -70,38 +83,34 @@ impl<C: OverlayCells> Overlay<C> {
     /// cells.
     #[must_use]
     pub(crate) fn take_delta(&mut self, me: Replica) -> Overlay<C> {
-        let unsent_changes = std::mem::take(&mut self.unsent_changes);
+        let mut unsent_changes = std::mem::take(&mut self.unsent_changes);
+        if unsent_changes.is_all() {
+            return self.clone();
+        }
+        let has_reset = unsent_changes.has_reset;
         let mut part = Overlay::default();
         for (replica, seen) in self.seen.iter().filter(|(replica, _)| me.reports(*replica)) {
             // A seen stamp that the reset vector covers is sent only together with that vector.
             // Alone it would look live to a peer that has collected both.
-            if unsent_changes.has_reset || !self.reset_vector.includes(Tag::new(*seen, replica)) {
+            if has_reset || !self.reset_vector.includes(Tag::new(*seen, replica)) {
                 part.seen.raise(replica, *seen);
             }
         }
-        if unsent_changes.has_reset {
+        if has_reset {
             part.reset_vector = self.reset_vector.clone();
             part.stable_reset = self.stable_reset.clone();
         }
         let is_unsent = |unstable: &UnstableCell<_>| {
-            me.reports(unstable.tag.replica)
-                || (unsent_changes.has_reset && unstable.value.is_none())
+            me.reports(unstable.tag.replica) || (has_reset && unstable.value.is_none())
         };
-        match unsent_changes.cells {
-            UnsentCells::All => return self.clone(),
-            UnsentCells::Some(mut keys) if !unsent_changes.has_reset => {
-                keys.sort_unstable();
-                keys.dedup();
-                let unsent =
-                    keys.into_iter().filter_map(|key| Some((key, self.unstable.get(&key)?)));
-                let unsent = unsent.filter(|(_, unstable)| is_unsent(unstable));
-                unsent.for_each(|(key, unstable)| part.add_unstable(key, unstable.clone()));
+        let unsent = match unsent_changes.only_keys() {
+            Some(keys) => {
+                let cells = keys.iter().filter_map(|key| Some((*key, self.unstable.get(*key)?)));
+                cells.filter(|(_, unstable)| is_unsent(unstable)).collect()
             }
-            UnsentCells::Some(_) | UnsentCells::AllUnstable => {
-                let unsent = self.unstable.iter().filter(|(_, unstable)| is_unsent(unstable));
-                unsent.for_each(|(key, unstable)| part.add_unstable(*key, unstable.clone()));
-            }
-        }
+            None => self.unstable.sorted(is_unsent),
+        };
+        unsent.into_iter().for_each(|(key, unstable)| part.add_unstable(key, unstable.clone()));
         part
     }
 
@@ -109,7 +118,8 @@ impl<C: OverlayCells> Overlay<C> {
     /// the others. The resets are included if `delta` has one, or if one covers a cell's stamp:
     /// alone, that stamp would look live to a peer that has collected the reset.
     pub(crate) fn part(&self, delta: &Overlay<C>) -> Overlay<C> {
-        let known = delta.unstable.keys().filter_map(|key| Some((key, self.unstable.get(key)?)));
+        let cells = delta.unstable.sorted(|_| true);
+        let known = cells.iter().filter_map(|(key, _)| Some((key, self.unstable.get(*key)?)));
         let has_reset = !delta.reset_vector.is_empty()
             || known.clone().any(|(_, unstable)| self.reset_vector.includes(unstable.tag));
         let mut part = if has_reset { self.only_tombstones() } else { Overlay::default() };
@@ -131,8 +141,8 @@ impl<C: OverlayCells> Overlay<C> {
     pub(crate) fn only_tombstones(&self) -> Overlay<C> {
         let (reset_vector, stable_reset) = (self.reset_vector.clone(), self.stable_reset.clone());
         let mut part = Overlay { reset_vector, stable_reset, ..Overlay::default() };
-        let dead = self.unstable.iter().filter(|(_, unstable)| unstable.value.is_none());
-        dead.for_each(|(key, unstable)| part.add_unstable(*key, unstable.clone()));
+        let dead = self.unstable.sorted(|unstable| unstable.value.is_none());
+        dead.into_iter().for_each(|(key, unstable)| part.add_unstable(key, unstable.clone()));
         part
     }
 
@@ -142,12 +152,7 @@ impl<C: OverlayCells> Overlay<C> {
         if let Some((visible, value)) = self.visible.get_mut().zip(unstable.value.as_ref()) {
             visible.put(C::position(key), value);
         }
-        self.unstable.insert(key, unstable);
-    }
-
-    pub(super) fn add_received(&mut self, position: u64, tag: Tag, value: Option<C::Value>) {
-        let gc_cycle = GcCycle::default();
-        self.add_unstable(C::key(position, tag.replica), UnstableCell { tag, value, gc_cycle });
+        self.unstable.get_or_insert_with(key, || unstable);
     }
 
     pub(super) fn stamps(&self) -> [&ReplicaMap<Stamp>; 4] {

@@ -29,41 +29,30 @@ mod delta;
 mod overlays;
 mod plane;
 mod registers;
+mod unstable;
 mod wire;
+mod written;
 
 pub(crate) use bits::Bitmap;
+pub use overlays::CellKind;
 pub(crate) use overlays::Overlays;
 pub(crate) use plane::PAGE_BYTES;
 pub(crate) use registers::{Raised, RegisterRanks};
+pub(crate) use written::WrittenCells;
 
 use super::canonical::hash_tag;
 use super::{GcCycle, ReplicaMap, Tombstones, Write};
 use cells::{Later, OverlayCells};
 use delta::UnsentChanges;
 use headcount_base::{Replica, Scratch, Stamp, Tag, assert_rule, is_planted};
-use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
 use std::sync::OnceLock;
+use unstable::{UnstableCell, UnstableCells};
 use xxhash_rust::xxh3::{Xxh3Default, xxh3_64};
 
 /// Bits over a string.
 pub(crate) type BitOverlay = Overlay<Bitmap>;
 /// Registers of a HyperLogLog.
 pub(crate) type RegisterOverlay = Overlay<RegisterRanks>;
-
-/// An overlay cell that some nodes may not have yet, and that therefore keeps its tag.
-#[derive(Clone, Debug)]
-struct UnstableCell<V> {
-    tag: Tag,
-    /// The cell's value, or `None` if it is reset.
-    value: Option<V>,
-    /// The GC cycle in which the cell last changed here. It is local to this node and is not
-    /// merged.
-    gc_cycle: GcCycle,
-}
-
-type UnstableCells<C> =
-    BTreeMap<<C as OverlayCells>::Key, UnstableCell<<C as OverlayCells>::Value>>;
 
 /// Bits or registers over a string. The module documentation explains unstable and stable cells.
 #[derive(Clone, Debug)]
@@ -112,11 +101,23 @@ impl<C: OverlayCells> Overlay<C> {
     }
 
     /// Whether any cell is visible.
+    #[inline]
     pub(crate) fn has_value(&self) -> bool {
         match self.visible.get() {
             Some(visible) => !visible.is_empty(),
-            None => self.unstable.values().any(|unstable| unstable.value.is_some()),
+            None => self.has_unstable() && self.unstable.values().any(|it| it.value.is_some()),
         }
+    }
+
+    /// Prefetches what a read or a write of one cell needs.
+    pub(crate) fn load(&self) {
+        self.visible.get().into_iter().for_each(C::load);
+        self.seen.load();
+    }
+
+    /// Whether the overlay equals the default.
+    fn is_unused(&self) -> bool {
+        self.unstable.is_empty() && self.stamps().iter().all(|stamps| stamps.is_empty())
     }
 
     /// Whether the overlay holds nothing, not even tombstones.
@@ -149,7 +150,7 @@ impl<C: OverlayCells> Overlay<C> {
         let key = C::key(position, tag.replica);
         let (visible, unstable) = self.cells_mut();
         visible.put(position, &value);
-        let cell = unstable.entry(key).or_insert(UnstableCell { tag, value: None, gc_cycle });
+        let cell = unstable.get_or_insert_with(key, || UnstableCell { tag, value: None, gc_cycle });
         let kept = cell.value.take().filter(|kept| !C::REPLACES && C::is_below(&value, kept));
         *cell = UnstableCell { tag, value: kept.or(Some(value)), gc_cycle };
         self.seen.raise(write.replica(), write.stamp());
@@ -166,7 +167,7 @@ impl<C: OverlayCells> Overlay<C> {
         // A cell that an earlier reset had not observed may be older than that reset's stamp, which
         // `seen` may have dropped since.
         self.reset_vector.join(&self.stable);
-        for unstable in self.unstable.values_mut().filter(|unstable| unstable.value.is_some()) {
+        for (_, unstable) in self.unstable.iter_mut().filter(|(_, it)| it.value.is_some()) {
             self.reset_vector.raise(unstable.tag.replica, unstable.tag.stamp);
             (unstable.value, unstable.gc_cycle) = (None, gc_cycle);
         }
@@ -176,11 +177,11 @@ impl<C: OverlayCells> Overlay<C> {
     }
 
     pub(crate) fn merge(&mut self, other: &Overlay<C>, tombstones: Tombstones) {
-        if *other == Overlay::default() {
+        if other.is_unused() {
             return;
         }
         let gc_cycle = tombstones.gc_cycle();
-        let mut must_rebuild = self.is_stable_reset_by(other);
+        let must_rebuild = self.is_stable_reset_by(other);
         let must_join = !other.stable.is_empty() && !other.is_stable_reset_by(self);
         let later = must_join.then(|| Later::of(&self.seen, &other.seen)).flatten();
         self.reset_vector.join(&other.reset_vector);
@@ -194,9 +195,17 @@ impl<C: OverlayCells> Overlay<C> {
         } else {
             self.apply_stable_reset(gc_cycle)
         };
-        for (key, theirs) in &other.unstable {
-            dead.extend(self.merge_unstable(*key, theirs, gc_cycle).map(|value| (*key, value)));
+        for (key, theirs) in other.unstable.sorted(|_| true) {
+            dead.extend(self.merge_unstable(key, theirs, gc_cycle).map(|value| (key, value)));
         }
+        self.hide(&dead, must_rebuild);
+        if must_join {
+            self.join_stable(other, later);
+        }
+    }
+
+    /// Removes the `dead` values from the visible cells, or all stable ones if `must_rebuild`.
+    fn hide(&mut self, dead: &[(C::Key, C::Value)], mut must_rebuild: bool) {
         // Without stable cells, rebuilding all visible cells at once is correct and faster.
         must_rebuild |= !dead.is_empty() && self.stable.is_empty();
         let (visible, unstable) = self.cells_mut();
@@ -209,9 +218,6 @@ impl<C: OverlayCells> Overlay<C> {
         if must_rebuild || !dead.is_empty() {
             show(unstable, visible);
         }
-        if must_join {
-            self.join_stable(other, later);
-        }
     }
 
     /// Makes the cells up to the GC cycle `upto` stable, which all nodes must have. If the `whole`
@@ -220,7 +226,7 @@ impl<C: OverlayCells> Overlay<C> {
         // Only the visible cells keep those that become stable.
         self.visible();
         let stable = &mut self.stable;
-        self.unstable.retain(|_, unstable| {
+        self.unstable.retain(|unstable| {
             let stays = unstable.gc_cycle > upto && !is_planted!(PlainTooEarly);
             assert_rule!("R6", stays || unstable.gc_cycle <= upto, "an unconfirmed cell is stable");
             if !stays && unstable.value.is_some() {
@@ -240,16 +246,15 @@ impl<C: OverlayCells> Overlay<C> {
 
     /// Keeps only the live unstable cells, for a state of which no peer has received anything yet.
     pub(crate) fn drop_tombstones(&mut self) {
-        let unstable = std::mem::take(&mut self.unstable).into_iter();
-        let living = unstable.filter(|(_, unstable)| unstable.value.is_some());
-        *self = Overlay::default();
-        living.for_each(|(key, unstable)| self.add_unstable(key, unstable));
+        let unstable = std::mem::take(self).unstable;
+        let living = unstable.sorted(|unstable| unstable.value.is_some());
+        living.into_iter().for_each(|(key, unstable)| self.add_unstable(key, unstable.clone()));
     }
 
     /// A hash that changes whenever more is reset, and is 0 if nothing is. Unstable cells are left
     /// out.
     pub(crate) fn tombstones_hash(&self) -> u64 {
-        if self.reset_vector.is_empty() && self.has_value() {
+        if self.reset_vector.is_empty() && self.has_value() || self.is_unused() {
             return 0;
         }
         let mut hasher = Xxh3Default::new();
@@ -291,12 +296,9 @@ impl<C: OverlayCells> Overlay<C> {
     }
 
     pub(crate) fn unstable_bytes(&self) -> usize {
-        let values = self.wide_cells().filter_map(|(_, it)| it.value.as_ref().map(C::value_bytes));
+        let values =
+            self.unstable.wide().filter_map(|(_, it)| it.value.as_ref().map(C::value_bytes));
         self.unstable.len() * size_of::<(C::Key, UnstableCell<C::Value>)>() + values.sum::<usize>()
-    }
-
-    fn wide_cells(&self) -> impl Iterator<Item = (&C::Key, &UnstableCell<C::Value>)> {
-        self.unstable.iter().rev().take_while(|(key, _)| C::position(**key) >= C::WIDE_MIN)
     }
 
     /// The latest stamp of each writer's cells, unless the reset vector covers it.
@@ -324,7 +326,7 @@ impl<C: OverlayCells> Overlay<C> {
     /// were live, with their values.
     fn apply_stable_reset(&mut self, gc_cycle: GcCycle) -> Vec<(C::Key, C::Value)> {
         let mut dead = Vec::new();
-        for (key, unstable) in &mut self.unstable {
+        for (key, unstable) in self.unstable.iter_mut() {
             if let Some(value) =
                 unstable.value.take_if(|_| self.stable_reset.includes(unstable.tag))
             {
@@ -347,19 +349,16 @@ impl<C: OverlayCells> Overlay<C> {
         let value = theirs.value.as_ref().filter(|_| !self.stable_reset.includes(tag));
         let is_less = |mine: &C::Value| value.is_none_or(|value| C::is_below(value, mine));
         let merged = || UnstableCell { tag, value: value.cloned(), gc_cycle };
-        let before = match self.unstable.entry(key) {
-            Entry::Vacant(place) => {
-                place.insert(merged());
-                None
-            }
-            Entry::Occupied(mut place) => {
-                let mine = place.get();
-                if tag < mine.tag || tag == mine.tag && !mine.value.as_ref().is_some_and(is_less) {
-                    return None;
-                }
-                place.insert(merged()).value
-            }
-        };
+        let mut is_new = false;
+        let mine = self.unstable.get_or_insert_with(key, || {
+            is_new = true;
+            UnstableCell { tag, value: None, gc_cycle }
+        });
+        let is_known = tag == mine.tag && !is_new && !mine.value.as_ref().is_some_and(is_less);
+        if tag < mine.tag || is_known {
+            return None;
+        }
+        let before = std::mem::replace(mine, merged()).value;
         self.seen.raise(tag.replica, tag.stamp);
         value.into_iter().for_each(|value| self.cells_mut().0.put(C::position(key), value));
         // A later value of one writer is lower only if the earlier one was reset in between.
@@ -382,10 +381,8 @@ impl<C: OverlayCells> Overlay<C> {
 
 /// Makes the values of all unstable cells visible.
 fn show<C: OverlayCells>(unstable: &UnstableCells<C>, visible: &mut C) {
-    for (key, unstable) in unstable {
-        if let Some(value) = &unstable.value {
-            visible.put(C::position(*key), value);
-        }
+    for (key, unstable) in unstable.sorted(|unstable| unstable.value.is_some()) {
+        unstable.value.iter().for_each(|value| visible.put(C::position(key), value));
     }
 }
 
@@ -395,7 +392,7 @@ impl Overlay<Bitmap> {
     pub(crate) fn is_contradicted_by(&self, other: &Overlay<Bitmap>) -> bool {
         other.unstable.iter().any(|(position, cell)| {
             self.seen.includes(cell.tag)
-                && !self.unstable.contains_key(position)
+                && self.unstable.get(*position).is_none()
                 && cell.value.is_some_and(|bit| self.visible().get(*position) == Some(!bit))
         })
     }
@@ -410,12 +407,6 @@ impl<C: OverlayCells> PartialEq for Overlay<C> {
             && self.stable_reset == other.stable_reset
             && self.unstable == other.unstable
             && (self.stable.is_empty() || self.visible() == other.visible())
-    }
-}
-
-impl<V: PartialEq> PartialEq for UnstableCell<V> {
-    fn eq(&self, other: &UnstableCell<V>) -> bool {
-        (self.tag, &self.value) == (other.tag, &other.value)
     }
 }
 

@@ -1,6 +1,6 @@
 //! All overlays over one string.
 
-use super::{BitOverlay, RegisterOverlay};
+use super::{BitOverlay, Bitmap, RegisterOverlay, RegisterRanks, WrittenCells};
 use crate::wire::{Decoder, Encoder, flag_if};
 use crate::{Due, Register, Tombstones};
 use headcount_base::codec::Malformed;
@@ -9,6 +9,13 @@ use headcount_base::{Replica, Stamp, Tag};
 // Flags in the first byte: which overlays follow.
 const BITS: u8 = 1;
 const REGISTERS: u8 = 2;
+
+/// The kind of the cells in an overlay.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CellKind {
+    Bits,
+    Registers,
+}
 
 /// Bits and registers. Most keys that have overlays have only one kind.
 #[derive(Clone, Debug, Default)]
@@ -25,6 +32,7 @@ impl Overlays {
         Overlays { bits, registers, sent_base: Tag::NEVER }
     }
 
+    #[inline]
     pub(crate) fn has_value(&self) -> bool {
         self.bits.has_value() || self.registers.has_value()
     }
@@ -58,12 +66,7 @@ impl Overlays {
     }
 
     pub(crate) fn tombstones_hash(&self) -> u64 {
-        let registers = match self.registers == RegisterOverlay::default() {
-            true => 0,
-            false => self.registers.tombstones_hash(),
-        };
-        let bits = if self.bits == BitOverlay::default() { 0 } else { self.bits.tombstones_hash() };
-        bits ^ registers.rotate_left(1)
+        self.bits.tombstones_hash() ^ self.registers.tombstones_hash().rotate_left(1)
     }
 
     pub(crate) fn only_tombstones(&self) -> Overlays {
@@ -93,9 +96,13 @@ impl Overlays {
     /// Whether the next delta of `me` must include this base. A live base may be long, so only its
     /// writer sends it, and only once. A reset base is short and is always sent.
     pub(crate) fn must_send_base(&mut self, me: Replica, base: &Register) -> bool {
-        let is_known = base.tag() == self.sent_base || !me.reports(base.tag().replica);
+        let is_sent = self.is_base_sent(me, base);
         self.sent_base = base.tag();
-        !(base.is_live() && is_known)
+        !is_sent
+    }
+
+    fn is_base_sent(&self, me: Replica, base: &Register) -> bool {
+        base.is_live() && (base.tag() == self.sent_base || !me.reports(base.tag().replica))
     }
 
     pub(crate) fn max_stamp(&self) -> Stamp {
@@ -112,8 +119,8 @@ impl Overlays {
     }
 
     pub(crate) fn encode(&self, out: &mut Encoder) {
-        let has_bits = self.bits != BitOverlay::default();
-        let has_registers = self.registers != RegisterOverlay::default();
+        let has_bits = !self.bits.is_unused();
+        let has_registers = !self.registers.is_unused();
         out.byte(flag_if(has_bits, BITS) | flag_if(has_registers, REGISTERS));
         if has_bits {
             self.bits.encode(out);
@@ -136,6 +143,64 @@ impl Overlays {
             overlays.registers = RegisterOverlay::decode(from)?;
         }
         Ok(overlays)
+    }
+}
+
+/// Overlays that have only [`WrittenCells`] of one kind.
+impl Overlays {
+    pub(crate) fn of_written(kind: CellKind, cells: &WrittenCells) -> Overlays {
+        match kind {
+            CellKind::Bits => Overlays::of(cells.to_overlay(), RegisterOverlay::default()),
+            CellKind::Registers => Overlays::of(BitOverlay::default(), cells.to_overlay()),
+        }
+    }
+
+    /// As [`Overlays::take_delta`], if the delta has this shape and needs no base.
+    pub(crate) fn take_written(
+        &mut self,
+        me: Replica,
+        base: &Register,
+    ) -> Option<(CellKind, WrittenCells)> {
+        (self.is_base_sent(me, base) || *base == Register::default()).then_some(())?;
+        let written = if self.registers.is_unused() && self.registers.unsent_changes.is_empty() {
+            (CellKind::Bits, self.bits.take_written(me)?)
+        } else if self.bits.is_unused() && self.bits.unsent_changes.is_empty() {
+            (CellKind::Registers, self.registers.take_written(me)?)
+        } else {
+            return None;
+        };
+        self.sent_base = base.tag();
+        Some(written)
+    }
+
+    /// Applies [`Overlay::merge_written`](super::Overlay::merge_written) to the bits or registers.
+    pub(crate) fn merge_written(
+        &mut self,
+        kind: CellKind,
+        theirs: &WrittenCells,
+        tombstones: Tombstones,
+    ) -> bool {
+        match kind {
+            CellKind::Bits => self.bits.merge_written(theirs, tombstones),
+            CellKind::Registers => self.registers.merge_written(theirs, tombstones),
+        }
+    }
+
+    pub(crate) fn encode_written(kind: CellKind, cells: &WrittenCells, out: &mut Encoder) {
+        out.byte(if kind == CellKind::Bits { BITS } else { REGISTERS });
+        cells.encode(out);
+    }
+
+    /// Reads overlays into an empty list. Returns `None` if they have another shape.
+    pub(crate) fn read_written(
+        cells: &mut WrittenCells,
+        from: &mut Decoder<'_>,
+    ) -> Result<Option<CellKind>, Malformed> {
+        Ok(match from.byte()? {
+            BITS => cells.read::<Bitmap>(from)?.then_some(CellKind::Bits),
+            REGISTERS => cells.read::<RegisterRanks>(from)?.then_some(CellKind::Registers),
+            _ => None,
+        })
     }
 }
 

@@ -4,7 +4,7 @@
 //! that have a 1, and stores them side by side. So a single bit takes one chunk, and a page without
 //! an empty chunk is read as one slice.
 
-use std::collections::BTreeMap;
+use smallvec::SmallVec;
 use std::ops::Range;
 
 pub(super) const CHUNK_BYTES: usize = 512;
@@ -17,11 +17,13 @@ pub(super) const NO_BITS: &Chunk = &[0; CHUNK_BYTES];
 /// The bits, in the order of SETBIT: bit 0 is the highest bit of the first byte.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Plane {
-    pages: BTreeMap<u32, Page>,
+    /// The pages that have a 1, ordered by number.
+    pages: SmallVec<Page, 1>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct Page {
+    number: u32,
     /// Has bit *n* set if chunk *n* of the page is stored.
     stored: u64,
     chunks: Vec<Chunk>,
@@ -52,15 +54,30 @@ impl Plane {
         self.pages.is_empty()
     }
 
+    /// The index in `pages` of a page, or the index at which it has to be inserted.
+    #[inline]
+    fn find(&self, number: u32) -> Result<usize, usize> {
+        // In most bitmaps no page is missing.
+        match self.pages.get(number as usize) {
+            Some(page) if page.number == number => Ok(number as usize),
+            _ => self.pages.binary_search_by_key(&number, |page| page.number),
+        }
+    }
+
     /// The chunk with this number, unless all its bits are 0.
+    #[inline]
     pub(super) fn chunk(&self, number: u32) -> Option<&Chunk> {
-        let page = self.pages.get(&(number / PAGE_CHUNKS))?;
+        let page = &self.pages[self.find(number / PAGE_CHUNKS).ok()?];
         page.chunks.get(page.find(number).ok()?)
     }
 
     /// The chunk with this number, in which the caller has to set a bit.
     pub(super) fn chunk_to_fill(&mut self, number: u32) -> &mut Chunk {
-        let page = self.pages.entry(number / PAGE_CHUNKS).or_default();
+        let at = self.find(number / PAGE_CHUNKS).unwrap_or_else(|at| {
+            self.pages.insert(at, Page { number: number / PAGE_CHUNKS, ..Page::default() });
+            at
+        });
+        let page = &mut self.pages[at];
         let index = page.find(number).unwrap_or_else(|index| {
             page.stored |= 1 << (number % PAGE_CHUNKS);
             page.chunks.reserve_exact(1);
@@ -70,6 +87,7 @@ impl Plane {
         &mut page.chunks[index]
     }
 
+    #[inline]
     pub(super) fn get(&self, position: u32) -> bool {
         let (number, byte, mask) = place_of(position);
         self.chunk(number).is_some_and(|chunk| chunk[byte] & mask != 0)
@@ -82,22 +100,23 @@ impl Plane {
 
     pub(super) fn clear(&mut self, position: u32) {
         let (number, byte, mask) = place_of(position);
-        let Some(page) = self.pages.get_mut(&(number / PAGE_CHUNKS)) else { return };
+        let Ok(at) = self.find(number / PAGE_CHUNKS) else { return };
+        let page = &mut self.pages[at];
         let Ok(index) = page.find(number) else { return };
         page.chunks[index][byte] &= !mask;
         if page.chunks[index][byte] == 0 && page.chunks[index] == *NO_BITS {
             page.chunks.remove(index);
             page.stored &= !(1 << (number % PAGE_CHUNKS));
             if page.stored == 0 {
-                self.pages.remove(&(number / PAGE_CHUNKS));
+                self.pages.remove(at);
             }
         }
     }
 
     /// The numbers of the chunks that have a 1, in ascending order.
     pub(super) fn numbers(&self) -> impl Iterator<Item = u32> {
-        self.pages.iter().flat_map(|(at, page)| {
-            let all = at * PAGE_CHUNKS..(at + 1) * PAGE_CHUNKS;
+        self.pages.iter().flat_map(|page| {
+            let all = page.number * PAGE_CHUNKS..(page.number + 1) * PAGE_CHUNKS;
             all.filter(|number| page.find(*number).is_ok())
         })
     }
@@ -106,9 +125,10 @@ impl Plane {
     pub(super) fn sections(&self, range: Range<usize>) -> impl Iterator<Item = (usize, &[u8])> {
         let Range { start, end } = range;
         let number = |byte: usize| u32::try_from(byte / PAGE_BYTES).unwrap_or(u32::MAX);
-        let pages = self.pages.range(number(start)..=number(end.max(start)));
-        let runs = pages.flat_map(|(at, page)| {
-            page.runs().map(move |(offset, run)| (*at as usize * PAGE_BYTES + offset, run))
+        let (first, last) = (self.find(number(start)).unwrap_or_else(|at| at), number(end));
+        let pages = self.pages[first..].iter().take_while(move |page| page.number <= last);
+        let runs = pages.flat_map(|page| {
+            page.runs().map(move |(offset, run)| (page.number as usize * PAGE_BYTES + offset, run))
         });
         runs.filter_map(move |(offset, run)| {
             let (from, to) = (start.max(offset), end.min(offset + run.len()));
@@ -118,15 +138,16 @@ impl Plane {
 
     /// The number of bytes up to the last one that is not 0.
     pub(super) fn len_bytes(&self) -> usize {
-        let Some((at, page)) = self.pages.last_key_value() else { return 0 };
+        let Some(page) = self.pages.last() else { return 0 };
         let Some((offset, run)) = page.runs().last() else { return 0 };
         let len = run.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
-        *at as usize * PAGE_BYTES + offset + len
+        page.number as usize * PAGE_BYTES + offset + len
     }
 
     pub(super) fn heap_bytes(&self) -> usize {
-        let bytes = |page: &Page| size_of::<(u32, Page)>() + page.chunks.capacity() * CHUNK_BYTES;
-        self.pages.values().map(bytes).sum()
+        let pages = if self.pages.spilled() { self.pages.capacity() } else { 0 };
+        let chunks: usize = self.pages.iter().map(|page| page.chunks.capacity()).sum();
+        pages * size_of::<Page>() + chunks * CHUNK_BYTES
     }
 }
 

@@ -10,8 +10,8 @@ use crate::hll::{RANK_LIMIT, REGISTERS, Registers};
 use crate::vector::vectorized;
 use crate::wire::{Decoder, Encoder};
 use either::{Left, Right};
-use headcount_base::Replica;
 use headcount_base::codec::Malformed;
+use headcount_base::{Replica, prefetch};
 use std::sync::Arc;
 
 /// The visible registers, and the sum of their hashes.
@@ -72,6 +72,14 @@ impl OverlayCells for RegisterRanks {
         }
     }
 
+    fn to_byte(value: &Raised) -> Option<u8> {
+        if let Raised::One(rank) = value { Some(*rank) } else { None }
+    }
+
+    fn of_byte(byte: u8) -> Raised {
+        Raised::One(byte)
+    }
+
     fn put(&mut self, position: u64, value: &Raised) {
         match value {
             Raised::One(rank) => self.raise(position as u16, *rank),
@@ -98,6 +106,12 @@ impl OverlayCells for RegisterRanks {
 
     fn is_empty(&self) -> bool {
         matches!(&self.registers, Registers::Listed(listed) if listed.is_empty())
+    }
+
+    fn load(&self) {
+        if let Registers::Listed(listed) = &self.registers {
+            prefetch(&listed[..]);
+        }
     }
 
     fn digest(&self) -> u64 {
@@ -147,7 +161,7 @@ impl Overlay<RegisterRanks> {
     /// which is deleted and merged again and again does not collect tombstones. Any other place
     /// must be new, because a peer may still have a cell that has become stable here.
     pub(crate) fn put_wide(&mut self, write: &Write, registers: Registers) {
-        let mut known = self.wide_cells().take_while(|_| !self.reset_vector.is_empty());
+        let mut known = self.unstable.wide().take_while(|_| !self.reset_vector.is_empty());
         let reset =
             known.find(|((_, writer), it)| *writer == write.replica() && it.value.is_none());
         let new = RegisterRanks::WIDE_MIN.saturating_add(write.stamp().0);

@@ -1,6 +1,7 @@
 //! Binary encoding of overlays, for peers and for the disk.
 
-use super::{Overlay, OverlayCells};
+use super::{Overlay, OverlayCells, UnstableCell};
+use crate::GcCycle;
 use crate::wire::{Decoder, Encoder, flag_if};
 use headcount_base::Tag;
 use headcount_base::codec::Malformed;
@@ -10,7 +11,7 @@ const RESET: u8 = 1;
 /// The number of flags that are encoded together with a replica.
 const FLAG_BITS: u32 = 1;
 /// The minimum length of an encoded unstable cell: its position, its replica and its stamp.
-const UNSTABLE_BYTES_MIN: usize = 3;
+pub(super) const UNSTABLE_BYTES_MIN: usize = 3;
 
 impl<C: OverlayCells> Overlay<C> {
     /// Writes the four maps of stamps (`seen`, `stable`, `reset_vector`, `stable_reset`), and then
@@ -21,16 +22,8 @@ impl<C: OverlayCells> Overlay<C> {
         self.stamps().into_iter().for_each(|stamps| out.stamps(stamps));
         out.varint(self.unstable.len() as u64);
         let mut last = 0;
-        for (key, unstable) in &self.unstable {
-            let position = C::position(*key);
-            out.varint(position - last);
-            last = position;
-            out.replica_and(
-                unstable.tag.replica,
-                flag_if(unstable.value.is_none(), RESET),
-                FLAG_BITS,
-            );
-            out.stamp(unstable.tag.stamp);
+        for (key, unstable) in self.unstable.sorted(|_| true) {
+            encode_cell(out, &mut last, C::position(key), unstable.tag, unstable.value.is_some());
             unstable.value.iter().for_each(|value| C::encode_value(value, out));
         }
         if !self.stable.is_empty() {
@@ -44,23 +37,15 @@ impl<C: OverlayCells> Overlay<C> {
         let stable = from.stamps()?;
         let reset_vector = from.stamps()?;
         let stable_reset = from.stamps()?;
-        let mut last = 0_u64;
+        let (mut position, mut last) = (0, None);
         for _ in 0..from.reader().count(UNSTABLE_BYTES_MIN)? {
-            last = last.saturating_add(from.varint()?);
-            let position = Some(last).filter(|position| *position <= C::POSITION_MAX);
-            let position = position.ok_or(Malformed("a cell out of range"))?;
-            let (replica, flags) = from.replica_and(FLAG_BITS)?;
-            let tag = Tag::new(from.stamp()?, replica);
-            let value =
-                (flags & RESET == 0).then(|| C::decode_value(position, from)).transpose()?;
-            if overlay
-                .unstable
-                .last_key_value()
-                .is_some_and(|(last, _)| *last >= C::key(position, replica))
-            {
+            let (tag, is_live) = decode_cell::<C>(from, &mut position)?;
+            let value = is_live.then(|| C::decode_value(position, from)).transpose()?;
+            let key = C::key(position, tag.replica);
+            if last.replace(key) >= Some(key) {
                 return Err(Malformed("cells out of order"));
             }
-            overlay.add_received(position, tag, value);
+            overlay.add_unstable(key, UnstableCell { tag, value, gc_cycle: GcCycle::default() });
         }
         if !stable.is_empty() {
             overlay.visible = C::decode(from)?.into();
@@ -70,4 +55,27 @@ impl<C: OverlayCells> Overlay<C> {
             (stable, reset_vector, stable_reset);
         Ok(overlay)
     }
+}
+
+/// Writes an unstable cell without its value. `last` is the position of the previous cell.
+#[inline]
+pub(super) fn encode_cell(out: &mut Encoder, last: &mut u64, at: u64, tag: Tag, is_live: bool) {
+    out.varint(at - std::mem::replace(last, at));
+    out.replica_and(tag.replica, flag_if(!is_live, RESET), FLAG_BITS);
+    out.stamp(tag.stamp);
+}
+
+/// Reads what [`encode_cell`] has written, and advances `position` to the cell. Returns its tag,
+/// and whether a value follows.
+#[inline]
+pub(super) fn decode_cell<C: OverlayCells>(
+    from: &mut Decoder<'_>,
+    position: &mut u64,
+) -> Result<(Tag, bool), Malformed> {
+    *position = position.saturating_add(from.varint()?);
+    if *position > C::POSITION_MAX {
+        return Err(Malformed("a cell out of range"));
+    }
+    let (replica, flags) = from.replica_and(FLAG_BITS)?;
+    Ok((Tag::new(from.stamp()?, replica), flags & RESET == 0))
 }

@@ -13,7 +13,6 @@ mod view;
 mod wire;
 
 use super::ReplicaMap;
-use either::{Left, Right};
 use headcount_base::{Replica, Stamp, Tag};
 pub(crate) use order::ScoreOrder;
 pub use share::ScoreRule;
@@ -62,6 +61,7 @@ impl Default for Score {
 
 impl Score {
     /// The visible score, or `None` if nothing is live.
+    #[inline]
     pub fn get(&self) -> Option<f64> {
         match &self.0 {
             ScoreForm::Written { score, .. } => Some(*score),
@@ -123,6 +123,7 @@ impl Score {
     }
 
     /// Whether [`Counting::collect`](crate::Counting::collect) could drop anything.
+    #[inline]
     pub(crate) fn has_tombstones(&self) -> bool {
         match &self.0 {
             ScoreForm::Written { .. } | ScoreForm::Counted { .. } => false,
@@ -132,7 +133,7 @@ impl Score {
 
     fn digest_of(&self, seed: u64, part: impl Fn(&ScoreShare) -> Option<ScoreShare>) -> u64 {
         let mut bytes = SmallVec::<u8, { 4 * SHARE_BYTES }>::new();
-        let mut note = |replica: Replica, share: &ScoreShare| {
+        self.for_each_share(|replica, share| {
             let Some(ScoreShare { base, cell }) = part(share) else { return };
             let [[high, low], [high_reset, low_reset]] =
                 [cell.sum, cell.sum_reset].map(DoubleDouble::bits);
@@ -149,22 +150,21 @@ impl Score {
                 low_reset,
             ];
             bytes.extend_from_slice_copy(numbers.map(u64::to_le_bytes).as_flattened());
-        };
-        self.each_share().for_each(|(replica, share)| note(replica, &share));
+        });
         xxh3_64_with_seed(&bytes, seed)
     }
 
     /// The number of replicas that have a share.
     pub fn cell_count(&self) -> usize {
-        self.each_share().len()
+        if let ScoreForm::Shared(shares) = &self.0 { shares.len() } else { 1 }
     }
 
-    /// The shares of all replicas, in their order.
+    /// Visits the shares of all replicas, in their order.
     #[inline]
-    fn each_share(&self) -> impl ExactSizeIterator<Item = (Replica, ScoreShare)> {
+    fn for_each_share(&self, mut visit: impl FnMut(Replica, &ScoreShare)) {
         match &self.0 {
-            ScoreForm::Shared(shares) => Left(shares.iter().map(|(replica, it)| (replica, *it))),
-            narrow => Right(narrow.only_share().into_iter()),
+            ScoreForm::Shared(shares) => shares.iter().for_each(|(by, share)| visit(by, share)),
+            narrow => narrow.only_share().iter().for_each(|(by, share)| visit(*by, share)),
         }
     }
 
@@ -210,6 +210,7 @@ impl ScoreForm {
     }
 
     /// The only replica and its share, if the score has one of the compact forms.
+    #[inline]
     fn only_share(&self) -> Option<(Replica, ScoreShare)> {
         match self {
             ScoreForm::Shared(_) => None,
@@ -233,7 +234,7 @@ impl ScoreForm {
     fn widened(self) -> ReplicaMap<ScoreShare> {
         match self {
             ScoreForm::Shared(shares) => shares,
-            narrow => narrow.only_share().into_iter().collect(),
+            narrow => narrow.only_share().map(ReplicaMap::of_one).unwrap_or_default(),
         }
     }
 }
@@ -263,9 +264,10 @@ fn total<'s>(
     let bases = shares.clone().filter_map(|(replica, ScoreShare { base, .. })| {
         base.score.map(|score| (Tag::new(base.stamp, replica), base.rule, score))
     });
-    let base = match bases.clone().max_by_key(|(tag, ..)| *tag) {
+    let mut count = 0;
+    let base = match bases.clone().inspect(|_| count += 1).max_by_key(|(tag, ..)| *tag) {
         None => None,
-        Some((_, ScoreRule::Replace, score)) => Some(score),
+        Some((_, rule, score)) if rule == ScoreRule::Replace || count == 1 => Some(score),
         Some(_) => {
             let mut sorted = SmallVec::<_, 3>::new();
             bases.for_each(|base| sorted.push(base));

@@ -24,8 +24,12 @@ const BASE: u8 = 1;
 const CELL: u8 = 2;
 /// The sum of the counter cell has a rounding error.
 const LOW: u8 = 4;
+/// The base is reset, so only its tag follows.
+const NO_SCORE: u8 = 8;
+/// Some increments of the counter cell are reset. Their number and their sum follow.
+const RESET: u8 = 16;
 /// The bits from this one on have the base's rule.
-const RULE_SHIFT: u32 = 3;
+const RULE_SHIFT: u32 = 5;
 
 /// The number of shares for which room is reserved at once, if the set has so many writers.
 const USUAL_SHARES: usize = 3;
@@ -106,21 +110,24 @@ fn score_in(name: &[u8]) -> Option<f64> {
 }
 
 /// Writes the visible score, then for each replica its base and its counter cell, each with its
-/// tag. Returns `None` if anything in them is reset.
+/// tag. Returns `None` if nothing is live, or if a share has neither.
 fn pack_shares(shares: &ReplicaMap<ScoreShare>, out: &mut Packer<'_>) -> Option<u8> {
     out.number_with_len(total(shares.iter())?.round());
     for (replica, ScoreShare { base, cell }) in shares.iter() {
-        if base.is_reset() || cell.seq_reset > 0 {
-            return None;
-        }
+        let has_base = base.score.is_some() || base.is_reset();
+        (has_base || cell.exists()).then_some(())?;
         let (sum, low) = cell.sum.parts();
         let has_low = low.to_bits() != 0;
-        out.bytes(&[flag_if(base.score.is_some(), BASE)
+        out.bytes(&[flag_if(has_base, BASE)
+            | flag_if(base.is_reset(), NO_SCORE)
             | flag_if(cell.exists(), CELL)
             | flag_if(has_low, LOW)
-            | (base.rule as u8) << RULE_SHIFT]);
-        if let Some(score) = base.score {
+            | flag_if(cell.seq_reset > 0, RESET)
+            | base.score.map_or(0, |_| (base.rule as u8) << RULE_SHIFT)]);
+        if has_base {
             out.tag(Tag::new(base.stamp, replica))?;
+        }
+        if let Some(score) = base.score {
             out.number_with_len(score);
         }
         if cell.exists() {
@@ -129,6 +136,12 @@ fn pack_shares(shares: &ReplicaMap<ScoreShare>, out: &mut Packer<'_>) -> Option<
             out.number_with_len(sum);
         }
         if has_low {
+            out.number_with_len(low);
+        }
+        if cell.seq_reset > 0 {
+            let (sum, low) = cell.sum_reset.parts();
+            out.varint(cell.seq_reset);
+            out.number_with_len(sum);
             out.number_with_len(low);
         }
     }
@@ -147,7 +160,8 @@ fn unpack_shares(from: &Unpacker<'_>) -> ReplicaMap<ScoreShare> {
             let tag = from.tag(&mut reader);
             replica = tag.replica;
             let rule = ScoreRule::numbered((flags >> RULE_SHIFT).into()).unwrap_or_default();
-            share.base = ScoreBase { stamp: tag.stamp, rule, score: Some(read_part(&mut reader)) };
+            let score = (flags & NO_SCORE == 0).then(|| read_part(&mut reader));
+            share.base = ScoreBase { stamp: tag.stamp, rule, score };
         }
         if flags & CELL != 0 {
             let tag = from.tag(&mut reader);
@@ -157,7 +171,13 @@ fn unpack_shares(from: &Unpacker<'_>) -> ReplicaMap<ScoreShare> {
             let sum = DoubleDouble::of_parts(sum, low).unwrap_or_default();
             share.cell = ScoreCell { opened: tag.stamp, seq, sum, ..ScoreCell::default() };
         }
-        shares.get_or_insert_with(replica, || share);
+        if flags & RESET != 0 {
+            share.cell.seq_reset = reader.varint().unwrap_or_default();
+            let (sum, low) = (read_part(&mut reader), read_part(&mut reader));
+            share.cell.sum_reset = DoubleDouble::of_parts(sum, low).unwrap_or_default();
+        }
+        // The shares were written in the order of their replicas.
+        let _ = shares.push(replica, share);
     }
     shares
 }

@@ -2,6 +2,7 @@
 
 use super::share::{ScoreCell, ScoreShare};
 use super::{Score, ScoreForm, ScoreOrder, restored, retired};
+use crate::collection::hash_tag;
 use crate::wire::{Decoder, Encoder};
 use crate::{
     Ages, Collection, FoldChange, Key, LocalContribution, LocalScore, Packer, Unpacker, Value,
@@ -47,13 +48,29 @@ impl Mergeable for Score {
     }
 
     fn merge(&mut self, other: &Score) {
-        if *self == *other {
-            return;
+        match (&self.0, &other.0) {
+            (ScoreForm::Written { tag: mine, .. }, ScoreForm::Written { tag, .. })
+                if mine.replica == tag.replica && !tag.replica.is_for_folds() =>
+            {
+                if tag.stamp > mine.stamp {
+                    self.clone_from(other);
+                }
+                return;
+            }
+            (
+                _,
+                ScoreForm::Written { tag: Tag { replica, .. }, .. }
+                | ScoreForm::Counted { replica, .. },
+            ) if self.is_blank() && !replica.is_for_folds() => {
+                return self.clone_from(other);
+            }
+            _ if *self == *other => return,
+            _ => {}
         }
         self.change(|mine| {
-            for (replica, theirs) in other.each_share() {
-                mine.get_or_insert_with(replica, || theirs).merge(&theirs);
-            }
+            mine.reserve(other.cell_count().saturating_sub(mine.len()));
+            other
+                .for_each_share(|by, theirs| mine.get_or_insert_with(by, || *theirs).merge(theirs));
             if mine.has_folds() {
                 retired::reset_void_proposals(mine);
             }
@@ -69,7 +86,9 @@ impl Mergeable for Score {
     }
 
     fn max_stamp(&self) -> Stamp {
-        self.each_share().map(|(_, share)| share.max_stamp()).max().unwrap_or_default()
+        let mut latest = Stamp::NEVER;
+        self.for_each_share(|_, share| latest = latest.max(share.max_stamp()));
+        latest
     }
 
     fn keep_writes_of(&mut self, is_kept: &dyn Fn(Replica) -> bool) {
@@ -80,6 +99,7 @@ impl Mergeable for Score {
 impl Counting for Score {
     const COUNTS: bool = true;
 
+    #[inline]
     fn has_value(&self) -> bool {
         match &self.0 {
             ScoreForm::Written { .. } | ScoreForm::Counted { .. } => true,
@@ -105,6 +125,20 @@ impl Counting for Score {
             return 0;
         }
         self.digest_of(0, |share| share.has_tombstones().then(|| share.tombstone())).max(1)
+    }
+
+    #[inline]
+    fn reset_mark(&self) -> u64 {
+        let ScoreForm::Shared(shares) = &self.0 else { return 0 };
+        let reset = shares.iter().filter(|(_, share)| share.has_tombstones());
+        reset.fold(0, |hash, (replica, share)| {
+            let ScoreShare { base, cell } = share.tombstone();
+            let hash = hash_tag(hash, Tag::new(base.stamp, replica));
+            match cell.exists() {
+                true => hash_tag(hash ^ cell.seq_reset, Tag::new(cell.opened, replica)),
+                false => hash,
+            }
+        })
     }
 
     fn only_tombstones(&self) -> Score {
@@ -182,6 +216,11 @@ impl Packable for Score {
 
     fn pack(&self, out: &mut Packer<'_>) -> Option<u8> {
         self.pack_form(out)
+    }
+
+    #[inline]
+    fn packs_resets(&self) -> bool {
+        self.has_tombstones()
     }
 
     fn unpack(from: &Unpacker<'_>) -> Score {

@@ -30,9 +30,8 @@ const ANY_DOUBLE: u64 = 1;
 
 impl Score {
     pub(crate) fn encode(&self, out: &mut Encoder) {
-        let shares = self.each_share();
-        out.varint(shares.len() as u64);
-        for (replica, share) in shares {
+        out.varint(self.cell_count() as u64);
+        self.for_each_share(|replica, share| {
             let (base, cell) = (&share.base, &share.cell);
             let sums = [cell.sum, cell.sum_reset].map(DoubleDouble::parts);
             let flags = flag_if(base.stamp != Stamp::NEVER || base.score.is_some(), BASE)
@@ -41,8 +40,8 @@ impl Score {
                 | flag_if(cell.seq_reset > 0, RESET)
                 | flag_if(sums.iter().any(|(_, low)| low.to_bits() != 0), LOW);
             out.replica_and(replica, flags, SHARE_BITS);
-            encode_share(out, &share, flags);
-        }
+            encode_share(out, share, flags);
+        });
     }
 
     pub(crate) fn decode(from: &mut Decoder<'_>) -> Result<Score, Malformed> {
@@ -84,6 +83,7 @@ fn encode_share(out: &mut Encoder, share: &ScoreShare, flags: u8) {
     }
 }
 
+#[inline]
 fn decode_share(from: &mut Decoder<'_>, flags: u8) -> Result<ScoreShare, Malformed> {
     let mut share = ScoreShare::default();
     if flags & BASE != 0 {
@@ -149,6 +149,7 @@ fn decode_sum(from: &mut Decoder<'_>, flags: u8) -> Result<DoubleDouble, Malform
 }
 
 /// Writes whole numbers as zigzag varints, which are short for small numbers of either sign.
+#[inline]
 fn encode_double(out: &mut Encoder, value: f64) {
     let is_whole = value.abs() <= WHOLE_MAX && value as i64 as f64 == value;
     if is_whole && value.to_bits() != (-0.0f64).to_bits() {
@@ -160,6 +161,7 @@ fn encode_double(out: &mut Encoder, value: f64) {
     }
 }
 
+#[inline]
 fn decode_double(from: &mut Decoder<'_>) -> Result<f64, Malformed> {
     let word = from.varint()?;
     if word == ANY_DOUBLE {

@@ -7,8 +7,7 @@
 //! memory.
 
 use super::{EntryId, StreamEntries, StreamEntry};
-use crate::Series;
-use headcount_base::Replica;
+use headcount_base::{Replica, prefetch};
 use smallvec::SmallVec;
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::RangeInclusive;
@@ -132,7 +131,7 @@ impl Arrivals {
                 && (next.previous == id || is_found_next())
         };
         let runs = late.chunk_by(is_next).filter_map(|run| run.first().zip(run.last()));
-        let mut runs: Vec<_> = runs.map(|(first, last)| (*first, last.id)).collect();
+        let mut runs: SmallVec<_, 4> = runs.map(|(first, last)| (*first, last.id)).collect();
         runs.sort_unstable_by_key(|(first, last)| (first.id, *last, first.writer));
         for (LateEntry { writer, id: first, previous }, last) in runs {
             // A batch may bring the entries of one run in several deltas.
@@ -153,7 +152,12 @@ impl Arrivals {
             }
             self.insert(self.notes.len(), late);
         }
-        self.drop_unused(entries);
+    }
+
+    /// Prefetches the latest note, which every addition and every merge reads.
+    #[inline]
+    pub(crate) fn load(&self) {
+        self.notes.back().into_iter().for_each(prefetch);
     }
 
     pub(crate) fn heap_bytes(&self) -> usize {
@@ -267,7 +271,7 @@ impl Arrivals {
 
     /// Drops the notes that precede all remaining entries, and most notes whose entries are all
     /// deleted.
-    fn drop_unused(&mut self, entries: &StreamEntries) {
+    pub(crate) fn drop_unused(&mut self, entries: &StreamEntries) {
         let first = entries.first();
         while let Some(late) = self.notes.front().copied()
             && first.is_none_or(|first| late.after < first)

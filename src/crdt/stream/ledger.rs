@@ -5,12 +5,14 @@
 //! stream can have entries of both kinds of writers.
 
 use super::bodies::{encode, put_id, read_id};
-use super::{EntryId, Stream, StreamPart};
-use crate::GcCycle;
+use super::ledger_parts::{LedgerParts, Ledgers};
+use super::{EntryId, Stream};
+use crate::{GcCycle, Series};
 use headcount_base::codec::{Malformed, Reader, put_varint};
 use headcount_base::{Name, Replica, Scratch};
-use smallvec::SmallVec;
-use std::sync::OnceLock;
+
+/// A stream with fewer entries is packed again after each addition, which takes little time.
+const UNPACKED_MIN: usize = 2;
 
 /// What a stream remembers of its deleted entries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -42,37 +44,6 @@ pub struct NodeLedger {
     pub is_concurrent: bool,
     /// Whether a fold has removed ledger writes from the stream.
     pub is_folded: bool,
-}
-
-/// The join of the ledgers of all nodes.
-#[derive(Clone, Debug, Default)]
-struct Ledgers {
-    /// The joined ledger. Its number of deleted entries leaves out those of counting replicas.
-    joined: Ledger,
-    /// The counting replicas, each with the number of entries that it has added.
-    added: SmallVec<(Replica, u64), 3>,
-    /// The highest [`NodeLedger::total`] of any counting replica.
-    total: u64,
-    is_concurrent: bool,
-}
-
-/// The decoded ledger parts of a stream. In a cluster each XADD and each merge changes one of them,
-/// and reads the join of all.
-#[derive(Clone, Debug, Default)]
-pub(super) struct LedgerIndex {
-    /// The last write of each replica to each part, ordered by the name of the part.
-    writes: Vec<LedgerWrite>,
-    /// The join of the writes, which is computed once after each change.
-    joined: OnceLock<Ledgers>,
-}
-
-#[derive(Clone, Debug)]
-struct LedgerWrite {
-    part: Name,
-    writer: Replica,
-    /// Whether this is the latest write to its part.
-    is_latest: bool,
-    of_node: NodeLedger,
 }
 
 impl Ledger {
@@ -126,76 +97,23 @@ impl NodeLedger {
     }
 }
 
-impl LedgerIndex {
-    pub(super) fn add(&mut self, name: &[u8], part: &StreamPart) {
-        let at = self.writes.partition_point(|known| *known.part < *name);
-        for (nth, (tag, body)) in part.writes().enumerate() {
-            let Ok(of_node) = NodeLedger::of_body(body) else { continue };
-            let (part, writer) = (Name::from_slice(name), tag.replica);
-            self.writes.reserve_exact(1);
-            self.writes.insert(at, LedgerWrite { part, writer, is_latest: nth == 0, of_node });
-        }
-        self.joined.take();
-    }
-
-    pub(super) fn remove(&mut self, name: &[u8]) {
-        self.writes.retain(|known| *known.part != *name);
-        self.joined.take();
-    }
-
-    /// The ledger with which the replica `me` continues: the latest one in the part with this name,
-    /// with the replica's own count of additions.
-    pub(super) fn continued_by(&self, name: &[u8], me: Replica) -> NodeLedger {
-        let mut writes = self.writes.iter().filter(|it| *it.part == *name);
-        let latest = writes.clone().find(|it| it.is_latest).map(|it| it.of_node);
-        let added = writes.find(|it| it.writer == me).map_or(0, |it| it.of_node.added);
-        NodeLedger { added, ..latest.unwrap_or_default() }
-    }
-
-    /// Each write, after the name of its part and its writer.
-    pub(super) fn writes(&self) -> impl Iterator<Item = (&Name, Replica, &NodeLedger)> {
-        self.writes.iter().map(|it| (&it.part, it.writer, &it.of_node))
-    }
-
-    /// The latest write to each part, unless it is this writer's.
-    pub(super) fn latest_besides(&self, writer: Replica) -> impl Iterator<Item = Ledger> {
-        let latest = self.writes.iter().filter(move |it| it.is_latest && it.writer != writer);
-        latest.map(|it| it.of_node.ledger)
-    }
-
-    pub(super) fn heap_bytes(&self) -> usize {
-        self.writes.capacity() * size_of::<LedgerWrite>()
-    }
-
-    fn join(&self) -> Ledgers {
-        let mut all = Ledgers::default();
-        for LedgerWrite { writer, is_latest, of_node, .. } in &self.writes {
-            if of_node.added > 0 {
-                if let Err(at) = all.added.binary_search_by_key(writer, |(known, _)| *known) {
-                    all.added.insert(at, (*writer, of_node.added));
-                }
-                all.total = all.total.max(of_node.total);
-            }
-            all.is_concurrent |= of_node.is_concurrent;
-            // The latest write includes what the node has deleted in its earlier epochs.
-            if *is_latest {
-                let (others, own) = (all.joined, of_node.ledger);
-                let deleted = own.deleted.wrapping_sub(of_node.deleted_counted);
-                all.joined = Ledger {
-                    last: others.last.max(own.last),
-                    max_deleted: others.max_deleted.max(own.max_deleted),
-                    deleted: others.deleted.wrapping_add(deleted),
-                };
-            }
-        }
-        all
-    }
-}
-
 impl Stream {
+    pub(super) fn ledger_parts(&self) -> &LedgerParts {
+        &self.series().ledgers
+    }
+
     fn ledgers(&self) -> &Ledgers {
-        let index = self.index().ledgers();
-        index.joined.get_or_init(|| index.join())
+        self.ledger_parts().joined()
+    }
+
+    /// Precedes an addition or a merge. With counting replicas both need the full form, so a stream
+    /// that keeps getting entries is no longer packed.
+    #[inline]
+    pub fn expect_additions(&mut self) {
+        let mut writes = self.ledger_parts().writes().iter();
+        if self.length() >= UNPACKED_MIN && writes.any(|it| it.of_node.added > 0) {
+            self.index_mut().keep_unpacked();
+        }
     }
 
     /// The ledger of the whole stream. An entry that several nodes have deleted counts once.
@@ -208,17 +126,12 @@ impl Stream {
 
     /// The names of the ledger parts of all nodes.
     pub fn ledger_names(&self) -> Vec<Name> {
-        let mut names: Vec<Name> = self.index().ledgers().writes().map(|it| it.0.clone()).collect();
-        names.dedup();
-        names
+        self.series().long_lived()
     }
 
     /// The highest id that any entry has had.
     pub fn last_id(&self) -> EntryId {
-        // Each merge asks for this id and changes a ledger, so joining the ledgers would be wasted.
-        let latest = self.index().ledgers().writes.iter().filter(|write| write.is_latest);
-        let top = self.series().top().unwrap_or_default();
-        latest.map(|write| write.of_node.ledger.last).fold(top, EntryId::max)
+        self.ledger_parts().last_id().max(self.entries().top().unwrap_or_default())
     }
 
     /// The number of entries that were ever added.
@@ -243,16 +156,16 @@ impl Stream {
     /// The counting writers, and those with a causal gap and without a ledger. Pages of entries
     /// arrive before the ledgers, so these are taken to count, too.
     pub fn presumed_counting_writers(&self) -> impl Iterator<Item = Replica> {
-        let writes = &self.index().ledgers().writes;
+        let writes = self.ledger_parts().writes();
         let awaited = self.gaps_since(GcCycle(0)).map(|known| known.replica);
-        let awaited = awaited.filter(|writer| writes.iter().all(|it| it.writer != *writer));
+        let awaited = awaited.filter(|writer| writes.iter().all(|it| it.tag.replica != *writer));
         self.counting_writers().chain(awaited)
     }
 
     /// Whether more entries are gone than the nodes have counted as deleted. The pages of a trim
     /// arrive in any order, and before its ledger.
     pub(super) fn has_uncounted_deletions(&self) -> bool {
-        let latest = self.index().ledgers().writes.iter().filter(|it| it.is_latest);
+        let latest = self.ledger_parts().latest();
         let counted = latest.map(|it| it.of_node.ledger.deleted).fold(0, u64::wrapping_add);
         self.ledger().deleted > counted
     }

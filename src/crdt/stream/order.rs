@@ -1,5 +1,5 @@
-//! The index of a stream: the writers and the order of arrival of its entries, its ledgers, its
-//! consumer groups and its tokens.
+//! The index of a stream: the writers and the order of arrival of its entries, its consumer groups
+//! and its tokens.
 //!
 //! The indexes keep a command from reading parts that it neither returns nor changes. They exist
 //! only in memory, and `tests/core/store/stream_indexes.rs` compares them with a scan. Some
@@ -9,7 +9,6 @@
 
 use super::arrivals::{Arrivals, LateEntry};
 use super::group_index::GroupIndex;
-use super::ledger::LedgerIndex;
 use super::pending_index::PendingIndex;
 use super::references::ReadByAll;
 use super::{EntryId, PartKind, PartName, StreamEntries, StreamEntry, StreamPart, TokenIndex};
@@ -50,7 +49,10 @@ pub struct StreamOrder {
     tokens: TokenIndex,
     /// The cache of [`StreamOrder::read_by_all`].
     read_by_all: OnceLock<ReadByAll>,
-    ledgers: LedgerIndex,
+    /// Whether the stream stays in its full form for its ledgers.
+    is_unpacked: bool,
+    /// Whether entries were removed since the notes on late ones were last checked.
+    has_removed: bool,
     writers: ReplicaMap<WriterEntries>,
     arrivals: Arrivals,
     merge: Option<OpenMerge>,
@@ -73,10 +75,6 @@ impl StreamOrder {
     /// change.
     pub(super) fn read_by_all(&self, read: impl FnOnce() -> ReadByAll) -> &ReadByAll {
         self.read_by_all.get_or_init(read)
-    }
-
-    pub(super) fn ledgers(&self) -> &LedgerIndex {
-        &self.ledgers
     }
 
     pub(super) fn writers(&self) -> &ReplicaMap<WriterEntries> {
@@ -103,6 +101,10 @@ impl StreamOrder {
         self.arrivals.last(highest)
     }
 
+    pub(super) fn keep_unpacked(&mut self) {
+        self.is_unpacked = true;
+    }
+
     /// Begins a merge into a stream in which `highest` is the highest id that any entry has had.
     pub(super) fn begin_merge(&mut self, highest: EntryId) {
         let top = highest.max(self.arrivals.top());
@@ -112,15 +114,19 @@ impl StreamOrder {
     /// Ends a merge, and records which of its entries have arrived late.
     pub(super) fn end_merge(&mut self, entries: &StreamEntries) {
         if let Some(OpenMerge { top, late, .. }) = self.merge.take()
-            && (!late.is_empty() || self.has_late())
+            && !late.is_empty()
         {
             let deleted = |writer| self.writers.get(writer).map_or(EntryId::MIN, |it| it.deleted);
             self.arrivals.note(late, top, deleted, entries);
+        }
+        if std::mem::take(&mut self.has_removed) && self.has_late() {
+            self.arrivals.drop_unused(entries);
         }
     }
 
     /// Counts the entries of each writer, after some were dropped without being read.
     pub(super) fn count_again(&mut self, entries: &StreamEntries) {
+        self.has_removed = true;
         self.writers.values_mut().for_each(|added| added.live = 0);
         for entry in entries.range(EntryId::MIN..=EntryId::MAX) {
             self.writers.get_or_insert_with(entry.tag().replica, WriterEntries::default).live += 1;
@@ -131,8 +137,8 @@ impl StreamOrder {
         self.writers.retain(|writer, added| {
             added.live > 0 || !is_gone(writer) || self.arrivals.has_notes_of(writer)
         });
-        // Copies have no spare capacity.
-        (self.groups, self.ledgers) = (self.groups.clone(), self.ledgers.clone());
+        // A copy has no spare capacity.
+        self.groups = self.groups.clone();
     }
 
     /// Adds a part if it `is_in` the stream, and otherwise removes it.
@@ -141,8 +147,8 @@ impl StreamOrder {
         match decoded {
             PartName::Entry(id) if is_in => self.add_entry(id, part.tag().replica),
             PartName::Entry(id) => self.remove_entry(id, part.tag().replica),
-            PartName::Ledger { .. } if is_in => self.ledgers.add(name, part),
-            PartName::Ledger { .. } => self.ledgers.remove(name),
+            // Every drain would try in vain to pack such a part.
+            PartName::Ledger { .. } => self.is_unpacked |= !part.has_one_writer(),
             PartName::Group { group } | PartName::Progress { group, .. } => {
                 self.has_groups |= is_of(name, PartKind::Group);
                 self.read_by_all = OnceLock::new();
@@ -180,6 +186,7 @@ impl StreamOrder {
     }
 
     fn remove_entry(&mut self, id: EntryId, writer: Replica) {
+        self.has_removed = true;
         if let Some(added) = self.writers.get_mut(writer) {
             if let Some(merge) = &mut self.merge {
                 merge.removed = Some((id, added.deleted));
@@ -206,17 +213,22 @@ impl Index<StreamPart> for StreamOrder {
         !is_of(name, PartKind::Consumer) && !is_of(name, PartKind::Settings)
     }
 
+    #[inline]
+    fn load(&self) {
+        self.writers.load();
+        self.arrivals.load();
+    }
+
     fn clear_arrival_order(&mut self) {
         self.arrivals = Arrivals::default();
     }
 
     fn is_kept(&self) -> bool {
-        self.has_late() || self.has_groups
+        self.has_late() || self.has_groups || self.is_unpacked
     }
 
     fn heap_bytes(&self) -> usize {
         self.groups.heap_bytes()
-            + self.ledgers.heap_bytes()
             + self.writers.heap_bytes()
             + self.arrivals.heap_bytes()
             + self.pending.heap_bytes()

@@ -1,9 +1,9 @@
 //! The value of a stream's part: a register.
 
-use super::{PartKind, Stream, StreamEntries, StreamOrder};
+use super::{PartKind, Stream, StreamOrder, StreamSeries};
 use crate::inline_bytes::InlineBytes;
 use crate::wire::{Decoder, Encoder};
-use crate::{Counting, Mergeable, Packable, PackedValue};
+use crate::{Counting, Member, Mergeable, Packable, PackedValue};
 use crate::{Packer, PartFold, RetiredWriters, Structure, Tombstones, Unpacker, Value, Write};
 use headcount_base::codec::Malformed;
 use headcount_base::{Replica, Stamp, Tag};
@@ -80,6 +80,15 @@ impl StreamPart {
     }
 }
 
+impl Member<StreamPart> {
+    /// The tag and the body of a part that consists of one write and its dot.
+    #[inline]
+    pub(super) fn only_write(&self) -> Option<(Tag, &[u8])> {
+        let [PartWrite { tag, body }] = &self.value.writes[..] else { return None };
+        (self.only_tag() == Some(*tag)).then_some((*tag, &**body))
+    }
+}
+
 /// The kinds of packed parts: without a tag of their own, and with one.
 const WITH_LATEST_TAG: u8 = 0;
 const WITH_TAG: u8 = 1;
@@ -88,14 +97,15 @@ impl Value for StreamPart {
     const STRUCTURE: Structure = Structure::Stream;
 
     type Index = StreamOrder;
-    type Series = StreamEntries;
+    type Series = StreamSeries;
 
     fn merge_members(stream: &mut Stream, merge: impl FnOnce(&mut Stream)) {
+        stream.expect_additions();
         let highest = stream.last_id();
         stream.index_mut().begin_merge(highest);
         merge(stream);
-        let (index, entries) = stream.index_and_series();
-        index.end_merge(entries);
+        let (index, series) = stream.index_and_series();
+        index.end_merge(&series.entries);
     }
 
     fn fold_of(

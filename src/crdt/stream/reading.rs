@@ -4,10 +4,10 @@ use super::entries::EntryRange;
 use super::group_index::{IndexedConsumer, IndexedGroup};
 use super::pending_index::age_of;
 use super::{
-    ConsumerActivity, EntryId, GroupProgress, PartName, PendingEntry, Stream, StreamEntry,
-    StreamPart, TokenSettings,
+    ConsumerActivity, EntryId, GroupProgress, PartName, PendingEntry, Stream, StreamEntries,
+    StreamEntry, StreamPart, TokenSettings,
 };
-use crate::{FullMembers, GcCycle, Series};
+use crate::{FullMembers, GcCycle};
 use headcount_base::codec::Malformed;
 use headcount_base::{Name, Replica, Stamp, Tag};
 use smallvec::SmallVec;
@@ -28,8 +28,8 @@ impl Stream {
         self.get(&name.encoded())
     }
 
-    /// The sorted names of all parts except entries, and of the removed parts that have tombstones.
-    /// The call reads them all.
+    /// The sorted names of all parts except entries and ledgers, and of the removed parts that have
+    /// tombstones. The call reads them all.
     pub(super) fn other_names(&self) -> Vec<&[u8]> {
         let mut names = Vec::new();
         self.for_each_name(&mut |name| names.push(name));
@@ -52,14 +52,20 @@ impl Stream {
         groups.flat_map(|(name, group)| group.pending.all().map(move |id| (name, *id)))
     }
 
+    /// The live entries.
+    #[inline]
+    pub fn entries(&self) -> &StreamEntries {
+        &self.series().entries
+    }
+
     /// The number of entries.
     pub fn length(&self) -> usize {
-        self.series().len()
+        self.entries().len()
     }
 
     /// The entries within a range of ids.
     pub fn entries_in(&self, range: RangeInclusive<EntryId>) -> EntryRange<'_> {
-        self.series().range(range)
+        self.entries().range(range)
     }
 
     /// The ids of all entries.
@@ -76,7 +82,7 @@ impl Stream {
 
     /// The entries that arrived after the one with the id `seen`, by order of arrival.
     pub fn entries_after(&self, seen: EntryId) -> impl Iterator<Item = StreamEntry<'_>> {
-        self.index().after(seen, self.series())
+        self.index().after(seen, self.entries())
     }
 
     /// The id from which a client continues that has read every entry so far.
@@ -141,7 +147,7 @@ impl Stream {
         self.read_part(PartName::Pending { group, id }, PendingEntry::of_body)
     }
 
-    /// Decodes the body of a part that is no entry, without copying it.
+    /// Decodes the body of a part that is no entry or ledger, without copying it.
     fn read_part<T>(
         &self,
         name: PartName<'_>,
@@ -195,7 +201,7 @@ impl Stream {
         let deleted = self.ledger().max_deleted;
         deleted != EntryId::MIN
             && id <= deleted
-            && self.series().first().is_some_and(|first| first <= deleted)
+            && self.entries().first().is_some_and(|first| first <= deleted)
     }
 
     /// Estimates how many entries were ever added up to `id`, by the rules of Redis. Returns `None`
@@ -203,7 +209,7 @@ impl Stream {
     pub(crate) fn added_upto(&self, id: EntryId) -> Option<u64> {
         let (length, ledger) = (self.length() as u64, self.ledger());
         let added = ledger.deleted.wrapping_add(length);
-        let last = self.series().top().unwrap_or_default().max(ledger.last);
+        let last = self.entries().top().unwrap_or_default().max(ledger.last);
         if added == 0 {
             return Some(0);
         }
@@ -213,7 +219,7 @@ impl Stream {
         if id > last || id != EntryId::MIN && id < ledger.max_deleted {
             return None;
         }
-        let first = self.series().first()?;
+        let first = self.entries().first()?;
         let is_whole = ledger.max_deleted < first;
         match id.cmp(&first) {
             std::cmp::Ordering::Less if is_whole => Some(ledger.deleted),
@@ -240,7 +246,7 @@ impl<'s> ConsumerGroup<'s> {
     /// The entries that were not delivered to any consumer yet, in the order of their ids.
     pub fn undelivered(&self) -> impl Iterator<Item = StreamEntry<'s>> + use<'s> {
         let (stream, last) = (self.stream, self.progress.delivered.last());
-        let from = last.next().filter(|from| stream.series().top() >= Some(*from));
+        let from = last.next().filter(|from| stream.entries().top() >= Some(*from));
         let after_last = from.into_iter().flat_map(|from| stream.entries_in(from..=EntryId::MAX));
         self.late().chain(after_last)
     }
@@ -252,7 +258,7 @@ impl<'s> ConsumerGroup<'s> {
         let writers = stream.index().writers().iter().filter(|(_, added)| added.live > 0);
         let of_writers = writers.filter_map(|(writer, added)| {
             let ids = delivered.upto(writer).next()?..=delivered.last().min(added.top);
-            (!ids.is_empty()).then(|| stream.series().written_by(writer, ids).peekable())
+            (!ids.is_empty()).then(|| stream.entries().written_by(writer, ids).peekable())
         });
         let mut of_writers: Vec<_> = of_writers.collect();
         std::iter::from_fn(move || {
@@ -280,7 +286,7 @@ impl<'s> ConsumerGroup<'s> {
             return Some(self.count_undelivered());
         }
         let (added, last) = (self.stream.added(), self.progress.delivered.last());
-        let Some(first) = self.stream.series().first() else {
+        let Some(first) = self.stream.entries().first() else {
             return Some(0);
         };
         if last < first && self.stream.ledger().max_deleted < first {
@@ -304,12 +310,12 @@ impl<'s> ConsumerGroup<'s> {
 
     fn count_undelivered(&self) -> u64 {
         let last = self.progress.delivered.last();
-        (self.late().count() + self.stream.series().count_after(last)) as u64
+        (self.late().count() + self.stream.entries().count_after(last)) as u64
     }
 
     /// Records that this node delivers entries, in the order of their ids.
     pub fn deliver(&mut self, entries: impl Iterator<Item = (EntryId, Replica)>) {
-        let (first, mut last) = (self.stream.series().first(), self.progress.delivered.last());
+        let (first, mut last) = (self.stream.entries().first(), self.progress.delivered.last());
         let mut is_whole = !self.stream.has_gap_after(last);
         // Other nodes may not have the causal gap, so the progress has to tell them that its count
         // is not exact.

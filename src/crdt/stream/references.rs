@@ -47,7 +47,7 @@ impl Stream {
     /// does not depend on whether the entry exists.
     pub fn is_needed(&self, id: EntryId) -> bool {
         let ReadByAll { delivered, last } = self.read_by_all();
-        let upto = self.series().find(id).map_or(*last, |it| delivered.upto(it.tag().replica));
+        let upto = self.entries().find(id).map_or(*last, |it| delivered.upto(it.tag().replica));
         upto < id || self.groups_with_pending(id).next().is_some()
     }
 

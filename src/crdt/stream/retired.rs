@@ -48,8 +48,7 @@ impl Stream {
     /// Leaves the folded writers out of the progress parts of a consumer group. The last delivered
     /// id stays, because XINFO shows it.
     pub(super) fn omit_folded(&self, parts: &mut [Cow<'_, GroupProgress>]) {
-        let ledgers = self.index().ledgers();
-        if ledgers.writes().any(|(.., it)| it.is_folded) {
+        if self.ledger_parts().writes().iter().any(|it| it.of_node.is_folded) {
             let last = parts.iter().map(|it| it.delivered.last()).max();
             for part in parts {
                 part.to_mut().delivered.writers.retain(|writer, upto| {
@@ -90,7 +89,10 @@ impl Stream {
         let (name, carrier, mut sum) = self.carrier(is_done)?;
         // The ids and deletions of a node are read from the latest write to its part.
         let is_redundant = |own: &NodeLedger| {
-            let others = || self.index().ledgers().latest_besides(part.tag().replica);
+            let others = || {
+                let latest = self.ledger_parts().latest();
+                latest.filter(|it| it.tag.replica != part.tag().replica).map(|it| it.of_node.ledger)
+            };
             own.ledger.deleted == own.deleted_counted
                 && others().any(|it| it.last >= own.ledger.last)
                 && others().any(|it| it.max_deleted >= own.ledger.max_deleted)
@@ -114,13 +116,14 @@ impl Stream {
 
     /// The ledger write that takes the counts of the others: its part, its tag and its contents.
     fn carrier(&self, is_done: impl Fn(Replica) -> bool) -> Option<(Name, Tag, NodeLedger)> {
-        let done = self.index().ledgers().writes().filter(|(_, writer, _)| is_done(*writer));
-        let (name, writer, own) = done.max_by_key(|(.., it)| (it.added > 0, it.total))?;
-        let part = self.get(name)?;
+        let done = self.ledger_parts().writes().iter().filter(|it| is_done(it.tag.replica));
+        let chosen = done.max_by_key(|it| (it.of_node.added > 0, it.of_node.total))?;
+        let name = PartName::Ledger { node: chosen.node }.to_name();
+        let part = self.get(&name)?;
         let mut tags = part.writes().rev().map(|(tag, _)| tag);
-        let tag = tags.find(|tag| tag.replica == writer)?;
+        let tag = tags.find(|tag| tag.replica == chosen.tag.replica)?;
         // The stamp of the sum must not overtake a later write to the part.
         let has_room = tags.next().is_none_or(|later| later.stamp.0 - tag.stamp.0 > 1);
-        has_room.then(|| (name.clone(), tag, *own))
+        has_room.then_some((name, tag, chosen.of_node))
     }
 }

@@ -15,7 +15,8 @@ impl Stream {
     /// their group or consumer, and tokens without their entry.
     pub fn validate(&self) -> Result<(), Malformed> {
         let entries = self.ids().map(|id| PartName::Entry(id).to_name());
-        for name in entries.chain(self.other_names().into_iter().map(Name::from_slice)) {
+        let others = self.other_names().into_iter().map(Name::from_slice);
+        for name in entries.chain(self.ledger_names()).chain(others) {
             let part = self.get(&name).unwrap_or_default();
             part.writes().try_for_each(|(_, body)| validate_part(&name, body))?;
         }

@@ -1,8 +1,8 @@
 //! Reads the entries, the ends and the length of a stream, whatever its layout.
 
-use super::ledger::LedgerIndex;
+use super::ledger_parts::LedgerParts;
 use super::{EntryFields, EntryId, Ledger, NodeLedger, PartKind, PartName, StreamPart};
-use crate::MembersView;
+use crate::{Member, MembersView};
 use either::{Left, Right};
 use headcount_base::Replica;
 use std::ops::RangeInclusive;
@@ -52,13 +52,14 @@ impl MembersView<'_, StreamPart> {
 
     /// The ledger with which the replica `me` continues its node's part.
     pub fn ledger_of(&self, me: Replica) -> NodeLedger {
-        let name = PartName::Ledger { node: me.node }.encoded();
         match self.either() {
-            Right(full) => full.index().ledgers().continued_by(&name, me),
+            Right(full) => full.ledger_parts().continued_by(me),
             Left(packed) => {
-                let mut index = LedgerIndex::default();
-                packed.get(&name).inspect(|part| index.add(&name, part));
-                index.continued_by(&name, me)
+                let mut parts = LedgerParts::default();
+                if let Some(part) = packed.get(&PartName::Ledger { node: me.node }.encoded()) {
+                    parts.put(me.node, Member::written(part.tag(), part));
+                }
+                parts.continued_by(me)
             }
         }
     }

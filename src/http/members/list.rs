@@ -4,7 +4,9 @@ use super::names::{Names, bytes_of};
 use crate::error::Failure;
 use crate::json::text;
 use crate::recorded::MemberEvent;
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::json;
+use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::ops::Bound::{Excluded, Unbounded};
 
@@ -31,6 +33,15 @@ pub(super) struct Position {
     /// The last member that was sent, while further pages follow.
     page_end: Option<Vec<u8>>,
     next_event: u64,
+}
+
+/// The data of a message with members.
+#[derive(Serialize)]
+struct Page<'a> {
+    first: bool,
+    key: &'a str,
+    last: bool,
+    members: Vec<Cow<'a, str>>,
 }
 
 impl Position {
@@ -83,33 +94,37 @@ impl MemberList {
     /// Returns the name and the data of a viewer's next message; `None` if it is up to date.
     ///
     /// The list may change between two pages, so all events since the first page follow the last.
-    pub(super) fn advance(&self, position: &mut Position) -> Option<(&'static str, Value)> {
+    pub(super) fn advance(
+        &self,
+        key: &str,
+        position: &mut Position,
+    ) -> Option<(&'static str, String)> {
         if !position.is_in_list() {
             if let Some(index) = position.next_event.checked_sub(self.first_event) {
                 let event = self.events.get(usize::try_from(index).ok()?)?;
                 position.next_event += 1;
-                let data = json!({ "member": text(&event.member), "at": event.at_ms });
-                return Some((event.name(), data));
+                let data = json!({ "key": key, "member": text(&event.member), "at": event.at_ms });
+                return Some((event.name(), data.to_string()));
             }
             position.next_event = self.next_event();
         }
-        Some(("members", self.page(position)))
+        Some(("members", serde_json::to_string(&self.page(key, position)).ok()?))
     }
 
-    fn page(&self, position: &mut Position) -> Value {
+    fn page<'a>(&'a self, key: &'a str, position: &mut Position) -> Page<'a> {
         let after = position.page_end.take();
         let start = after.as_deref().map_or(Unbounded, Excluded);
         let mut rest = self.members.range::<[u8], _>((start, Unbounded));
         let (mut members, mut bytes) = (Vec::new(), 0);
         while let Some(member) = rest.next() {
-            members.push(text(member));
+            members.push(String::from_utf8_lossy(member));
             bytes += bytes_of(member);
             if bytes >= PAGE_BYTES {
-                position.page_end = rest.next().map(|_| member.clone());
+                position.page_end = rest.next().map(|_| member.to_vec());
                 break;
             }
         }
-        json!({ "members": members, "first": after.is_none(), "last": !position.is_in_list() })
+        Page { first: after.is_none(), key, last: !position.is_in_list(), members }
     }
 }
 
@@ -117,12 +132,14 @@ impl MemberList {
 mod tests {
     use super::super::names::Budget;
     use super::*;
+    use serde_json::Value;
     use std::collections::BTreeSet;
 
     /// Applies up to `count` messages, as a page does.
     fn read(list: &MemberList, at: &mut Position, shown: &mut BTreeSet<Vec<u8>>, count: usize) {
         let bytes = |member: &Value| member.as_str().expect("a name").as_bytes().to_vec();
-        for (name, data) in std::iter::from_fn(|| list.advance(at)).take(count) {
+        for (name, data) in std::iter::from_fn(|| list.advance("k", at)).take(count) {
+            let data: Value = serde_json::from_str(&data).expect("JSON");
             match name {
                 "join" => shown.extend([bytes(&data["member"])]),
                 "leave" => shown.retain(|member| *member != bytes(&data["member"])),
@@ -151,7 +168,8 @@ mod tests {
                 read(&list, &mut position, &mut shown, (step % changes_per_message == 0).into());
                 if step % 100 == 0 {
                     read(&list, &mut position, &mut shown, usize::MAX);
-                    assert!(shown == *list.members, "{changes_per_message}, step {step}");
+                    let members = list.members.iter().map(|it| &**it);
+                    assert!(shown.iter().eq(members), "{changes_per_message}, step {step}");
                 }
             }
         }

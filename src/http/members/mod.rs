@@ -130,10 +130,9 @@ impl ListViewer {
             tokio::task::yield_now().await;
         }
         loop {
-            let next = self.list.borrow_and_update().advance(&mut self.position);
-            if let Some((name, mut data)) = next {
-                data["key"] = self.key.as_str().into();
-                return Some(Event::default().event(name).data(data.to_string()));
+            let next = self.list.borrow_and_update().advance(&self.key, &mut self.position);
+            if let Some((name, data)) = next {
+                return Some(Event::default().event(name).data(data));
             }
             self.list.changed().await.ok()?;
         }

@@ -1,12 +1,12 @@
 //! Keeps a list of members up to date, by the key's events and by scans of the key.
 
 use super::list::MemberList;
-use super::names::{Budget, Names};
+use super::names::{Budget, Names, ScannedNames};
 use crate::error::Failure;
 use crate::internal_connection::{InternalConnection, unexpected};
 use crate::recorded;
 use axum::http::StatusCode;
-use headcount_base::EntryId;
+use headcount_base::{EntryId, Name};
 use headcount_client::Reply;
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
@@ -108,13 +108,14 @@ impl<'a> ListReader<'a> {
 
     /// Returns the members of the key, and schedules the next scan.
     async fn scan(&mut self) -> Result<Names, Failure> {
-        let (started, mut members) = (Instant::now(), Names::new(self.budget));
+        let (started, mut members) = (Instant::now(), ScannedNames::new(self.budget));
         // A key that has become another type has no members.
         if let Some(mut scan) = Scan::of(&mut self.connection, self.key).await? {
             while let Some(page) = scan.next_page(&mut self.connection, SCAN_COUNT).await? {
-                page.iter().try_for_each(|member| members.insert(member).map(drop))?;
+                members.add(page)?;
             }
         }
+        let members = members.finish().await?;
         let pause = (started.elapsed() * PAUSE_FACTOR).clamp(PAUSE_MIN, PAUSE_MAX);
         self.next_scan = Instant::now() + pause;
         Ok(members)
@@ -146,7 +147,7 @@ struct Scan<'a> {
     command: &'static [u8],
     key: &'a [u8],
     /// The cursor of the next page; `None` after the last.
-    cursor: Option<Vec<u8>>,
+    cursor: Option<String>,
 }
 
 impl<'a> Scan<'a> {
@@ -163,7 +164,7 @@ impl<'a> Scan<'a> {
             b"zset" => b"ZSCAN",
             _ => return Ok(None),
         };
-        let cursor = (kind != b"none").then(|| b"0".to_vec());
+        let cursor = (kind != b"none").then(|| "0".to_owned());
         Ok(Some(Scan { command, key: key.as_bytes(), cursor }))
     }
 
@@ -171,21 +172,18 @@ impl<'a> Scan<'a> {
         &mut self,
         connection: &mut InternalConnection,
         count: &[u8],
-    ) -> Result<Option<Vec<Vec<u8>>>, Failure> {
+    ) -> Result<Option<Vec<Name>>, Failure> {
         let Some(cursor) = self.cursor.take() else { return Ok(None) };
-        let mut words = vec![self.command, self.key, &cursor, b"COUNT", count];
+        let mut words = vec![self.command, self.key, cursor.as_bytes(), b"COUNT", count];
         if self.command == b"HSCAN" {
             words.push(b"NOVALUES");
         }
-        let reply = connection.call(&words).await?;
-        let Reply::Array(parts) = &reply else { return Err(unexpected(&reply)) };
-        let [Reply::Bulk(next), Reply::Array(items)] = &parts[..] else {
-            return Err(unexpected(&reply));
+        let (mut members, has_scores, mut is_score) = (Vec::new(), self.command == b"ZSCAN", false);
+        let visit = |item: &[u8]| {
+            members.extend((!is_score).then(|| Name::from_slice(item)));
+            is_score ^= has_scores;
         };
-        self.cursor = (next != b"0").then(|| next.clone());
-        let members = items.iter().step_by(if self.command == b"ZSCAN" { 2 } else { 1 });
-        let name =
-            |item: &Reply| if let Reply::Bulk(name) = item { Some(name.clone()) } else { None };
-        Ok(Some(members.filter_map(name).collect()))
+        self.cursor = connection.scan(&words, visit).await?;
+        Ok(Some(members))
     }
 }

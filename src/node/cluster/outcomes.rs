@@ -4,7 +4,11 @@ use super::Cluster;
 use crate::Node;
 use headcount_replication::QuorumOutcome;
 use headcount_replication::forwarding::Class;
+use std::time::Duration;
 use tokio::sync::Notify;
+
+/// The longest time for which replies are held back to share a write with the reply to WAIT.
+const HOLDING: Duration = Duration::from_millis(10);
 
 /// Sends probes and requests for acknowledgements without waking the peers' thread.
 pub trait DirectSender: Send + Sync {
@@ -21,19 +25,37 @@ pub struct OutcomeRelay {
     sending: Notify,
     wanted: Notify,
     decided: Notify,
+    holding_begun: Notify,
+    holding_ended: Notify,
 }
 
 impl OutcomeRelay {
     /// Has to run on the clients' thread. In a cluster, it never returns.
     pub async fn run(&self, node: &Node) {
         let Some(cluster) = &node.cluster else { return };
-        tokio::join!(self.send(node, cluster), self.relay(cluster));
+        tokio::join!(self.send(node, cluster), self.relay(cluster), self.end_holding());
     }
 
     /// Sends all writes so far, and asks the peers to confirm them at once.
     pub fn await_peers(&self, cluster: &Cluster) {
         cluster.progress.note_awaited();
         self.sending.notify_one();
+    }
+
+    /// Returns when a client that holds replies back has to send them. All clients of the thread
+    /// share one timer, because setting so short a timer costs a system call.
+    pub async fn holding_ended(&self) {
+        let ended = self.holding_ended.notified();
+        self.holding_begun.notify_one();
+        ended.await;
+    }
+
+    async fn end_holding(&self) {
+        loop {
+            self.holding_begun.notified().await;
+            tokio::time::sleep(HOLDING).await;
+            self.holding_ended.notify_waiters();
+        }
     }
 
     async fn send(&self, node: &Node, cluster: &Cluster) {

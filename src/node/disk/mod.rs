@@ -8,7 +8,7 @@ mod growth;
 mod redo;
 pub(crate) mod snapshots;
 
-use crate::Cluster;
+use crate::{Cluster, Node};
 use growth::GrowthLimit;
 use headcount_config::Config;
 use headcount_store::Keyspace;
@@ -18,7 +18,7 @@ use redo::RedoFile;
 use snapshots::Snapshots;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
 
@@ -324,6 +324,22 @@ impl Disk {
     pub fn request_sync(&self) {
         self.wants_sync.store(true, Ordering::SeqCst);
         self.request_write();
+    }
+
+    /// Blocks the thread until the log is durable up to the last write that it can have seen.
+    /// Returns false if the log cannot be written, or the node is shutting down.
+    pub fn wait_until_logged(&self, node: &Node) -> bool {
+        const POLL_INTERVAL: Duration = Duration::from_millis(10);
+        let progress = &self.cluster.progress;
+        let seen = progress.seen(&node.keyspace);
+        while progress.logged() < seen {
+            if node.shutdown.requested().is_some() || self.failure().is_some() {
+                return false;
+            }
+            self.request_sync();
+            std::thread::sleep(POLL_INTERVAL);
+        }
+        true
     }
 
     /// Has the log synced now if memory has grown much since [`Disk::reset_growth`].

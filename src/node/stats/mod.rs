@@ -231,10 +231,6 @@ impl Totals {
 
 impl CommandTotals {
     fn add(&mut self, block: &CommandBlock) {
-        // Most commands have never been called, and their histograms need not be read.
-        if block.calls.get() | block.rejected.get() | block.failed.get() == 0 {
-            return;
-        }
         self.calls += block.calls.get();
         self.duration_ns += block.duration_ns.get();
         self.rejected += block.rejected.get();
@@ -268,7 +264,8 @@ pub struct Stats {
 #[derive(Default)]
 struct Baseline {
     totals: Totals,
-    commands: Vec<CommandTotals>,
+    /// The commands that had been used, by their indexes in ascending order.
+    commands: Vec<(usize, CommandTotals)>,
 }
 
 #[derive(Default)]
@@ -356,12 +353,20 @@ impl Stats {
     /// The counts of each command since the start or the last CONFIG RESETSTAT, by its index in the
     /// registry.
     pub fn commands(&self) -> Vec<CommandTotals> {
-        let baseline = self.baseline.lock();
-        let mut commands = self.command_sums();
-        for (totals, base) in commands.iter_mut().zip(&baseline.commands) {
-            totals.subtract(base);
-        }
-        commands
+        self.some_commands(0..self.command_count)
+    }
+
+    /// As [`Stats::commands`], for the commands with these indexes.
+    pub fn some_commands(&self, indexes: impl Iterator<Item = usize>) -> Vec<CommandTotals> {
+        let (baseline, blocks) = (self.baseline.lock(), self.blocks.lock());
+        let since_reset = |index| {
+            let mut totals = command_sum(&blocks, index)?;
+            if let Ok(at) = baseline.commands.binary_search_by_key(&index, |(index, _)| *index) {
+                totals.subtract(&baseline.commands[at].1);
+            }
+            Some(totals)
+        };
+        indexes.map(|index| since_reset(index).unwrap_or_default()).collect()
     }
 
     /// Number of commands that have changed visible data since the start. CONFIG RESETSTAT does not
@@ -399,14 +404,24 @@ impl Stats {
         totals
     }
 
-    /// The counts of each command since the start of the server.
-    fn command_sums(&self) -> Vec<CommandTotals> {
-        let mut commands = vec![CommandTotals::default(); self.command_count];
-        for block in self.blocks.lock().iter() {
-            commands.iter_mut().zip(&block.commands).for_each(|(totals, block)| totals.add(block));
-        }
-        commands
+    /// The counts of each command that has been used since the start of the server.
+    fn command_sums(&self) -> Vec<(usize, CommandTotals)> {
+        let blocks = self.blocks.lock();
+        let sum = |index| Some((index, command_sum(&blocks, index)?));
+        (0..self.command_count).filter_map(sum).collect()
     }
+}
+
+/// The counts of a command since the start of the server; `None` if it has never been used, as
+/// most have not.
+#[inline]
+fn command_sum(blocks: &[Arc<CachePadded<Block>>], index: usize) -> Option<CommandTotals> {
+    let is_used = |it: &&CommandBlock| it.calls.get() | it.rejected.get() | it.failed.get() != 0;
+    let mut used = blocks.iter().filter_map(|it| it.commands.get(index)).filter(is_used).peekable();
+    used.peek()?;
+    let mut totals = CommandTotals::default();
+    used.for_each(|block| totals.add(block));
+    Some(totals)
 }
 
 #[cfg(test)]

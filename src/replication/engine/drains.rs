@@ -22,6 +22,7 @@ impl ReplicationEngine {
     /// Drains local writes now, unless the journal is full. If `extent` says that a script is
     /// running, the drain leaves out the shards that the script has locked.
     pub fn flush(&mut self, keyspace: &Keyspace, extent: DrainExtent, now: Now) {
+        self.garbage.give_up_fences_for_backup(now);
         match self.logs.can_drain(extent) {
             true => self.drain_upto(keyspace, extent, now),
             false => self.logs.close_batch(self.membership.cluster(&self.peers)),
@@ -71,10 +72,12 @@ impl ReplicationEngine {
     /// Asks for the confirmations that clients wait for, and sends the acknowledgements that peers
     /// have asked for. That costs less than the tick which either makes due. No script may run.
     ///
-    /// Returns whether anybody waits. The store has been drained then, and the caller has to send
-    /// the frames for all peers.
+    /// Returns whether the store has been drained for anybody who waits. The caller then has to
+    /// send the frames for all peers.
     pub fn exchange_acks(&mut self, keyspace: &Keyspace, now: Now) -> bool {
-        if !self.logs.progress.is_awaited() && !self.ticks.has_ack_request {
+        let is_due = self.ticks.has_ack_request
+            || self.logs.progress.is_awaited() && !self.peers.defer_drain();
+        if !is_due {
             return false;
         }
         // The flags are taken before the drain. A client that sets one later may have written after
@@ -125,7 +128,6 @@ impl ReplicationEngine {
             self.merger.merge(&mut target!(self, keyspace, now), &delayed, &mut merged);
         }
         self.note_merged(keyspace, &merged, Default::default, now);
-        self.garbage.give_up_fences_for_backup(now);
         self.garbage.continue_flush(keyspace, facts!(self), now);
 
         if !self.exchange_acks(keyspace, now) {

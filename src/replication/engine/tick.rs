@@ -62,7 +62,7 @@ impl ReplicationEngine {
         self.peers.follow_place(&self.leadership.notices.latest().place);
         let has_writes = keyspace.has_dirty() || self.logs.outbound.open_batch().is_some();
         if has_writes || self.ticks.was_signalled {
-            self.ticks.pace_drain(settings.tick_ms);
+            self.ticks.pace_drain(settings.tick_ms, now.mono_ms);
         }
         if extent == DrainExtent::Whole {
             self.ticks.begin_housekeeping(now);
@@ -331,7 +331,8 @@ impl ReplicationEngine {
             all.fold(now.mono_ms + self.settings().longest_tick_pause_ms(), MonoMs::min)
         };
         let deadline_ms = if is_busy { MonoMs::ZERO } else { deadline_ms() };
-        self.peers.wants_tick = false;
+        self.ticks.follows_drains = is_busy || !self.recorder.is_idle(keyspace);
+        self.peers.end_tick();
         self.ticks.plan(deadline_ms, self.membership.settings());
     }
 }

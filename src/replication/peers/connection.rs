@@ -364,6 +364,12 @@ impl OutgoingConnection {
         (self.requested + 1..self.next_seq).contains(&batch_log.awaited(reader))
     }
 
+    /// Whether nothing but batches waits, and the peer has been asked to acknowledge a later batch
+    /// than `delivered`.
+    pub(crate) fn only_awaits_ack(&self, delivered: u64) -> bool {
+        self.queue.is_empty() && delivered < self.requested
+    }
+
     /// Whether [`OutgoingConnection::next_frame`] may have a frame.
     pub(crate) fn has_frames(&self, batch_log: &BatchLog, reader: BatchAudience) -> bool {
         !self.queue.is_empty()

@@ -12,6 +12,7 @@ mod dial_scheduler;
 mod dialling;
 mod effects;
 mod freshness;
+mod group_commit;
 mod held_frames;
 mod holding;
 mod peer;
@@ -75,6 +76,8 @@ pub struct PeerTable {
     reported: Reported,
     /// Whether something has changed since the last tick that the next one has to act on.
     pub(crate) wants_tick: bool,
+    /// Whether a tick is in progress, in which no drain is deferred.
+    is_ticking: bool,
     counts: PeerCounts,
 }
 
@@ -114,7 +117,12 @@ impl PeerTable {
     pub(crate) fn begin_tick(&mut self, settings: &ReplicationSettings, woke_ms: MonoMs) {
         let near_ms = settings.silent_ms();
         self.limits = SilenceLimits { near_ms, far_ms: near_ms.max(settings.node_timeout_ms) };
-        self.woke_ms = woke_ms;
+        (self.woke_ms, self.is_ticking) = (woke_ms, true);
+    }
+
+    /// Records that a tick has acted on all changes so far.
+    pub(crate) fn end_tick(&mut self) {
+        (self.wants_tick, self.is_ticking) = (false, false);
     }
 
     pub(crate) fn silence_limits(&self) -> SilenceLimits {

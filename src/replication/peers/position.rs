@@ -63,6 +63,11 @@ impl PeerPosition {
         has_more
     }
 
+    /// The last batch that the peer has merged, with or without gaps.
+    pub(crate) fn delivered(&self) -> u64 {
+        self.delivered
+    }
+
     /// Records that batches up to `seq` were sent.
     pub(crate) fn note_sent(&mut self, seq: u64) {
         self.sent = self.sent.max(seq);

@@ -272,7 +272,7 @@ fn an_audit_of_a_long_feed_corrects_each_member_once_in_small_steps() {
     };
     assert_eq!(length(&node), lost.len(), "nothing was restored, so nothing is audited");
     for begin_ms in [1_000, 3_000] {
-        node.keyspace.recording.note_restored_key(FEED, begin_ms);
+        node.keyspace.recording.note_restored_key(FEED, || begin_ms);
         for ms in (begin_ms..begin_ms + 2_000).step_by(50) {
             let before = node.events();
             node.at(ms, EventRecorder::advance);
@@ -296,7 +296,7 @@ fn an_audit_does_not_deliver_again_what_was_trimmed() {
     node.keyspace.open(room, Mode::Exclusive, 1).replace_set(room, [&b"bob"[..], b"eve"]);
     node.run_from(1);
     assert_eq!(trim(&node).expect("a stream"), Some(1));
-    node.keyspace.recording.note_restored_key(FEED, 500);
+    node.keyspace.recording.note_restored_key(FEED, || 500);
     node.run_from(500);
     assert_eq!(trim(&node).expect("a stream"), Some(0));
 }

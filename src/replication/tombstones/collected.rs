@@ -76,8 +76,57 @@ impl Inner {
     }
 }
 
+/// Merges states that have one time and origin into keys that the caller has locked. It must not
+/// outlive these locks, because a state is admitted by what was collected when they were taken.
+pub struct BackupMerge<'r> {
+    record: &'r GcRecord,
+    head: Payload<()>,
+    has_lost: bool,
+    writers: Vec<Replica>,
+    /// The latest GC cycle for which the origin was admitted, which implies all earlier ones.
+    admitted: Option<GcCycle>,
+    now: Now,
+}
+
+impl BackupMerge<'_> {
+    /// # Errors
+    /// The state was not merged, and nothing has changed.
+    pub fn merge(
+        &mut self,
+        keys: &mut Keys<'_>,
+        key: KeyRef<'_>,
+        state: DecodedState<'_>,
+    ) -> Result<(), NotMerged<NotAdmitted>> {
+        let (record, origin, read_ms) = (self.record, &self.head.origin, self.head.read_ms);
+        let backup = BackupState {
+            state,
+            read_ms: read_ms.get(),
+            received_there: &|writer| record.0.lock().backups.received_there(origin, writer),
+            received_here: &|writer| record.0.lock().backups.received_here(origin, read_ms, writer),
+        };
+        keys.restorer().merge(key, backup, &self.writers, |upto| {
+            if self.admitted < Some(upto) {
+                match self.has_lost {
+                    true => record.admit_after_loss(origin, self.now),
+                    false => record.admit(origin, upto, self.now)?,
+                }
+                record.0.lock().backups.note(origin, read_ms);
+                self.admitted = Some(upto);
+            }
+            Ok(())
+        })
+    }
+}
+
 impl GcRecord {
-    /// Merges a payload into a key that the caller has locked.
+    /// Prepares to merge the states of payloads that have this time and origin.
+    pub fn begin_merge(&self, head: Payload<()>, loss: Loss, now: Now) -> BackupMerge<'_> {
+        let has_lost = self.has_lost(&head, loss);
+        let writers = self.writers(has_lost);
+        BackupMerge { record: self, head, has_lost, writers, admitted: None, now }
+    }
+
+    /// Merges one payload into a key that the caller has locked.
     ///
     /// # Errors
     /// The payload was not merged, and nothing has changed.
@@ -85,26 +134,12 @@ impl GcRecord {
         &self,
         keys: &mut Keys<'_>,
         key: KeyRef<'_>,
-        payload: Payload<impl Into<DecodedState<'s>>>,
+        Payload { read_ms, origin, state }: Payload<impl Into<DecodedState<'s>>>,
         loss: Loss,
         now: Now,
     ) -> Result<(), NotMerged<NotAdmitted>> {
-        let has_lost = self.has_lost(&payload, loss);
-        let Payload { origin, state, read_ms } = payload;
-        let backup = BackupState {
-            state: state.into(),
-            read_ms: read_ms.get(),
-            received_there: &|writer| self.0.lock().backups.received_there(&origin, writer),
-            received_here: &|writer| self.0.lock().backups.received_here(&origin, read_ms, writer),
-        };
-        keys.restorer().merge(key, backup, &self.writers(has_lost), |upto| {
-            match has_lost {
-                true => self.admit_after_loss(&origin, now),
-                false => self.admit(&origin, upto, now)?,
-            }
-            self.0.lock().backups.note(&origin, read_ms);
-            Ok(())
-        })
+        let head = Payload { read_ms, origin, state: () };
+        self.begin_merge(head, loss, now).merge(keys, key, state.into())
     }
 
     /// Whether this node's group has lost its data since the payload was written.

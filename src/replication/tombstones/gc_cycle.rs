@@ -163,6 +163,7 @@ impl ClosedGcCycle {
         while let Some(chunk) = self.waiting.front().filter(|_| step.budget > 0) {
             if let Some(listings) = chunk[self.position.0..].chunk_by(ListedKey::is_same_key).next()
             {
+                keyspace.collector().prefetch(&chunk[self.position.0..]);
                 keyspace.collector().collect_listed(
                     listings,
                     &confirmed,

@@ -9,7 +9,7 @@ mod merged_backups;
 mod survivors;
 
 pub(crate) use closing::ListedGcCycle;
-pub use collected::{GcRecord, NotAdmitted};
+pub use collected::{BackupMerge, GcRecord, NotAdmitted};
 pub(crate) use collector::{Collector, CollectorStep, Confirmations};
 pub(crate) use gc_cycle::SharedTombstones;
 pub use survivors::Loss;

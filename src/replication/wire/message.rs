@@ -7,6 +7,7 @@ use super::departures::DepartureReport;
 use super::frame::{EncodedFrame, PeerFrame};
 use super::histories::OmittedHistories;
 use super::member::ViewEntry;
+use super::packet_body::append;
 use super::transfer::{LargeCollection, TransferQuestion, TransferReply};
 use super::vector::VersionVector;
 use headcount_base::{NodeId, Replica, UnixMs};
@@ -306,11 +307,13 @@ pub enum SyncReply {
     },
 }
 
+/// The capacity with which the encoding of a control message begins. The frequent ones fit.
+pub(super) const CONTROL_BYTES: usize = 96;
+
 impl ControlMessage {
     /// Encodes the message as a frame.
     pub fn to_frame(&self) -> EncodedFrame {
-        // Serialising plain structures into memory cannot fail.
-        EncodedFrame::new(KIND_CONTROL, postcard::to_vec(self).unwrap_or_default())
+        EncodedFrame::new(KIND_CONTROL, append(Vec::with_capacity(CONTROL_BYTES), self))
     }
 
     /// Decodes a message; `None` if the payload is not one.

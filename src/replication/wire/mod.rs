@@ -54,7 +54,7 @@ pub(crate) use member::{MemberState, ViewEntry};
 pub(crate) use notice::Notice;
 pub use notice::Service;
 pub use packet::Packet;
-pub use payload::{Payload, PayloadError, PayloadOrigin};
+pub use payload::{Payload, PayloadError, PayloadHead, PayloadOrigin};
 pub use place::Place;
 pub use post::Post;
 pub(crate) use protocol_version::ProtocolVersion;

@@ -17,8 +17,10 @@
 mod tests;
 
 use super::frame::{EncodedFrame, PeerFrame};
-use super::message::{ControlMessage, KIND_CONTROL};
-use super::packet_body::{Fields, PacketBody};
+#[cfg(doc)]
+use super::message::ControlMessage;
+use super::message::{CONTROL_BYTES, KIND_CONTROL};
+use super::packet_body::{Fields, PacketBody, append};
 use super::{
     HealthReport, NamesMessage, Notice, QuorumMessage, RecorderMessage, SingleServerPacket,
     SyncedMessage, Ties,
@@ -56,7 +58,7 @@ macro_rules! packets {
 
             fn to_bytes(&self) -> Vec<u8> {
                 match self {
-                    $(Packet::$name(body) => body.append_to(Vec::from($prefix)),)*
+                    $(Packet::$name(body) => body.append_to(begin_packet($prefix)),)*
                     Packet::Detector(bytes) => bytes.to_vec(),
                 }
             }
@@ -114,7 +116,11 @@ impl<'p> Packet<'p> {
 
     /// Encodes the packet as a frame.
     pub fn to_frame(&self) -> EncodedFrame {
-        ControlMessage::Gossip(self.to_bytes()).to_frame()
+        // Serde would copy the packet into the message byte by byte.
+        let packet = self.to_bytes();
+        let mut payload = append(Vec::with_capacity(packet.len() + 8), &(GOSSIP, packet.len()));
+        payload.extend_from_slice(&packet);
+        EncodedFrame::new(KIND_CONTROL, payload)
     }
 
     /// Whether the receiver has to handle the packet after the batches that were sent before it.
@@ -147,6 +153,12 @@ impl<'p> Packet<'p> {
             | Packet::Detector(_) => false,
         }
     }
+}
+
+fn begin_packet(prefix: [u8; 5]) -> Vec<u8> {
+    let mut packet = Vec::with_capacity(CONTROL_BYTES);
+    packet.extend_from_slice(&prefix);
+    packet
 }
 
 fn split_prefix(bytes: &[u8]) -> Option<(PacketKind, Fields<'_>)> {

@@ -106,7 +106,7 @@ impl Payload {
     /// # Errors
     /// The bytes are damaged, or this version cannot read them.
     pub fn decode(bytes: &[u8]) -> Result<Payload, PayloadError> {
-        read(bytes, Decoder::key)
+        read(open(bytes)?, Decoder::key)
     }
 
     /// As [`Payload::decode`], but builds no [`Key`] for the common shapes.
@@ -114,29 +114,45 @@ impl Payload {
     /// # Errors
     /// The bytes are damaged, or this version cannot read them.
     pub fn decode_shape(bytes: &[u8]) -> Result<Payload<DecodedState<'_>>, PayloadError> {
-        read(bytes, Decoder::state)
+        read(open(bytes)?, Decoder::state)
     }
 
-    /// As [`Payload::decode_shape`], but skips the origin.
+    /// As [`Payload::decode_shape`], but leaves the origin encoded.
     ///
     /// # Errors
     /// The bytes are damaged, or this version cannot read them.
-    pub fn decode_state(bytes: &[u8]) -> Result<(UnixMs, DecodedState<'_>), PayloadError> {
-        let mut decoder = open(bytes)?;
+    pub fn decode_state(bytes: &[u8]) -> Result<(PayloadHead<'_>, DecodedState<'_>), PayloadError> {
+        let body = open(bytes)?;
+        let mut decoder = Decoder::new(body)?;
         for _vector in 0..2 {
             (0..decoder.varint()?).try_for_each(|_| read_batch(&mut decoder).map(drop))?;
         }
         (0..decoder.varint()?).try_for_each(|_| read_member(&mut decoder).map(drop))?;
+        let encoded = &body[..body.len() - decoder.bytes_left()];
         let state = decoder.state()?;
-        Ok((close(&decoder)?, state))
+        Ok((PayloadHead { read_ms: close(&decoder)?, encoded }, state))
+    }
+}
+
+/// The time and the origin of a payload, which the payloads of one backup have in common.
+#[derive(Clone, Copy, Debug)]
+pub struct PayloadHead<'a> {
+    pub read_ms: UnixMs,
+    pub encoded: &'a [u8],
+}
+
+impl PayloadHead<'_> {
+    /// Returns the payload without its state.
+    pub fn decode(self) -> Result<Payload<()>, PayloadError> {
+        read(self.encoded, |_| Ok(()))
     }
 }
 
 fn read<'a, S>(
-    bytes: &'a [u8],
+    body: &'a [u8],
     read_state: impl FnOnce(&mut Decoder<'a>) -> Result<S, Malformed>,
 ) -> Result<Payload<S>, PayloadError> {
-    let mut decoder = open(bytes)?;
+    let mut decoder = Decoder::new(body)?;
     let (holds, may) = (read_vector(&mut decoder)?, read_vector(&mut decoder)?);
     let met = (0..decoder.varint()?).map(|_| read_member(&mut decoder));
     let origin = PayloadOrigin { holds, may, met: met.collect::<Result<_, _>>()? };
@@ -144,8 +160,8 @@ fn read<'a, S>(
     Ok(Payload { read_ms: close(&decoder)?, origin, state })
 }
 
-/// Verifies the checksum and the version, and returns a decoder of what they enclose.
-fn open(bytes: &[u8]) -> Result<Decoder<'_>, PayloadError> {
+/// Verifies the checksum and the version, and returns what they enclose.
+fn open(bytes: &[u8]) -> Result<&[u8], PayloadError> {
     let (checked, checksum) =
         bytes.split_last_chunk::<CHECKSUM_BYTES>().ok_or(PayloadError::NotOurs)?;
     let after_magic = checked.strip_prefix(MAGIC).ok_or(PayloadError::NotOurs)?;
@@ -153,7 +169,7 @@ fn open(bytes: &[u8]) -> Result<Decoder<'_>, PayloadError> {
         return Err(PayloadError::NotOurs);
     }
     match after_magic {
-        [VERSION, body @ ..] => Ok(Decoder::new(body)?),
+        [VERSION, body @ ..] => Ok(body),
         [version, ..] if *version > VERSION => Err(PayloadError::Newer { version: *version }),
         _ => Err(PayloadError::NotOurs),
     }

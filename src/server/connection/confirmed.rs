@@ -2,6 +2,9 @@
 //!
 //! Each node that has executed writes of the client counts the confirmations in its own group, and
 //! the client gets the least number.
+//!
+//! Near peers confirm within a moment. The replies that precede WAIT in a pipeline are held back
+//! for that moment, so that one write has them, the reply to WAIT, and those that follow it.
 
 use super::exchange::Writes;
 use super::waiting::elapsed;
@@ -14,6 +17,7 @@ use headcount_command::request::merge::integers;
 use headcount_node::clients::flag;
 use headcount_node::{Confirmation, Unblock};
 use headcount_replication::Copies;
+use std::pin::pin;
 use std::rc::Rc;
 use std::time::Instant;
 
@@ -36,15 +40,20 @@ impl Connection<'_> {
             channels.push(handle.channel.clone());
         }
         let (counts_here, mut unblocked) = (wrote > 0 || channels.is_empty(), None);
-        if counts_here {
-            let relay = &self.shared.outcomes;
-            let confirmed = async {
-                tokio::select! {
-                    () = node.confirmed(wait.what, wrote, relay) => {}
-                    () = elapsed(wait.timeout_ms) => {}
-                }
-            };
-            unblocked = self.wait_or_unblock(confirmed).await?;
+        let relay = &self.shared.outcomes;
+        let mut here = pin!(async {
+            tokio::select! {
+                biased;
+                () = node.confirmed(wait.what, wrote, relay) => {}
+                () = elapsed(wait.timeout_ms) => {}
+            }
+        });
+        let is_brief = channels.is_empty() && self.hold_replies_for(&mut here).await;
+        if !is_brief {
+            self.send().await?;
+        }
+        if counts_here && !is_brief {
+            unblocked = self.wait_or_unblock(here).await?;
         }
         let mut all = Vec::new();
         for channel in channels {
@@ -57,15 +66,33 @@ impl Connection<'_> {
             let remote = all.iter().map(|counts| counts.get(at).copied().unwrap_or(0));
             *count = remote.chain(counts_here.then_some(*count)).min().unwrap_or(0);
         }
-        self.put_back_held();
-        self.await_disk().await?;
+        if !is_brief {
+            self.put_back_held();
+            self.await_disk().await?;
+        }
         if !wait.silent {
             self.reply(|reply| match unblocked {
                 None | Some(Unblock::TimeOut) => wait.answer(&confirmed, reply),
                 Some(Unblock::Error) => self.say_unblocked(reply),
             });
         }
-        self.send().await
+        if self.share_write() { Ok(()) } else { self.send().await }
+    }
+
+    /// Holds the replies back until `awaited` is ready, but only for a moment. Returns whether it
+    /// has become ready.
+    async fn hold_replies_for(&self, awaited: impl Future<Output = ()>) -> bool {
+        let shared = self.shared;
+        let cluster = shared.node.cluster.as_ref().filter(|_| !self.session.forwarding.has_popped);
+        let held = cluster.and_then(|_| shared.io_buffers.borrow_mut().replies.hold_back());
+        let Some(held) = held else { return false };
+        let is_ready = tokio::select! {
+            biased;
+            () = awaited => true,
+            () = shared.outcomes.holding_ended() => false,
+        };
+        shared.io_buffers.borrow_mut().replies.put_back(held);
+        is_ready
     }
 
     /// Returns the channel for a group whose target has changed: the `next` one if its node has the

@@ -303,6 +303,27 @@ impl Connection<'_> {
         ForwardingContext { db, is_resp3, no_touch, keeps_watch, hops, is_mixed: false }
     }
 
+    /// Adopts the context of the requests that another node has just forwarded.
+    #[inline]
+    pub(super) fn take_context(&mut self) {
+        let Some(channel) = self.stream.channel() else { return };
+        let Some((context, account)) = channel.take_context() else { return };
+        let session = &mut self.session;
+        session.select(context.db);
+        session.set_protocol(if context.is_resp3 { Protocol::Resp3 } else { Protocol::Resp2 });
+        (session.modes.no_touch, session.forwarding.is_mixed) =
+            (context.no_touch, context.is_mixed);
+        session.set_remembering(channel.remembers());
+        (session.forwarding.hops, session.forwarding.origin) = (context.hops, channel.origin);
+        session.forwarding.pop_ticket = channel.ticket();
+        if let Some(account) = account {
+            session.account = account;
+        }
+        if !context.keeps_watch {
+            session.unwatch(&self.shared.node.keyspace);
+        }
+    }
+
     /// Sends the pieces that have not been answered. `has_watch` is set for an EXEC whose keys are
     /// watched on the exchange's channel. If `with_scripts`, the target is sent the scripts first.
     pub(super) fn send_part(&mut self, exchange: &Exchange, has_watch: bool, with_scripts: bool) {

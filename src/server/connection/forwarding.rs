@@ -48,6 +48,13 @@ struct Flight {
 }
 
 impl Connection<'_> {
+    /// Whether the session has a round that does not block. The reply to a blocking pop is sent at
+    /// once, because the pop counts as delivered (Q7).
+    #[inline]
+    pub(super) fn has_short_round(&self) -> bool {
+        self.session.forwarding.round.as_ref().is_some_and(|it| !matches!(it.last, Last::Blocking))
+    }
+
     /// Sends the session's round, and leaves the last replies of the batch in the thread's buffer.
     pub(super) async fn forward_round(&mut self) -> Result<(), End> {
         let Some(round) = self.session.forwarding.round.take() else { return Ok(()) };

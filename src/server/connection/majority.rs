@@ -5,7 +5,7 @@
 //! The barrier of SYNCED would also bring the counts of the other nodes, but it needs an answer
 //! from every node of the group. A probe needs only a majority and the followers in step.
 
-use super::{Connection, End, Stop};
+use super::{Connection, End, Stop, WRITE_BYTES};
 use crate::link::ServedChannel;
 use headcount_command::{After, Counts};
 use headcount_node::Receipts;
@@ -21,7 +21,7 @@ use tokio::io::ReadBuf;
 const DEFERRED_MAX_BYTES: u64 = 4 << 20;
 const DEFERRED_MAX_BATCHES: u32 = 128;
 
-/// Replies that share a probe with those of the next batch, which takes them over.
+/// Replies that share a probe or a write with those of the next batch, which takes them over.
 #[derive(Default)]
 pub(super) struct DeferredReplies {
     pub(super) bytes: Vec<u8>,
@@ -48,6 +48,21 @@ impl Connection<'_> {
         self.deferred.batches += 1;
         self.defer_replies();
         Ok(())
+    }
+
+    /// Defers the replies after a wait for other nodes, if the next request can run at once.
+    /// Returns false if they have to be sent now.
+    pub(super) fn share_write(&mut self) -> bool {
+        let shares = !self.requests.is_empty()
+            && matches!(self.session.after, After::Nothing | After::AwaitForwarding)
+            && self.shared.io_buffers.borrow().replies.bytes.len() < WRITE_BYTES
+            && !self.wants_counts()
+            && self.may_defer();
+        if shares {
+            self.session.after = After::Nothing;
+            self.defer_replies();
+        }
+        shares
     }
 
     pub(super) fn may_defer(&self) -> bool {

@@ -79,16 +79,19 @@ pub(super) struct Bucket {
 impl Bucket {
     /// The minute, the hour and the local day of a Unix time.
     pub(super) fn all_at(at_ms: u64, zone: &Zone) -> [Bucket; 3] {
-        Resolution::ALL.map(|resolution| {
-            let (start_ms, end_ms) = match (resolution, resolution.length_ms()) {
-                (Resolution::Day, _) => {
-                    let day = zone.day_at(at_ms);
-                    (zone.start_of(day), zone.start_of(day + 1))
-                }
-                (_, ms) => (at_ms / ms * ms, (at_ms / ms * ms).saturating_add(ms)),
-            };
-            Bucket { resolution, period: Period { start_ms, end_ms } }
-        })
+        Resolution::ALL.map(|resolution| Bucket::at(resolution, at_ms, zone))
+    }
+
+    /// The bucket of this resolution that has a Unix time.
+    pub(super) fn at(resolution: Resolution, at_ms: u64, zone: &Zone) -> Bucket {
+        let (start_ms, end_ms) = match (resolution, resolution.length_ms()) {
+            (Resolution::Day, _) => {
+                let day = zone.day_at(at_ms);
+                (zone.start_of(day), zone.start_of(day + 1))
+            }
+            (_, ms) => (at_ms / ms * ms, (at_ms / ms * ms).saturating_add(ms)),
+        };
+        Bucket { resolution, period: Period { start_ms, end_ms } }
     }
 
     /// The name of the field with the bucket's sum.
@@ -131,7 +134,8 @@ impl HistoryField {
     pub(super) fn parse(field: &[u8]) -> Option<HistoryField> {
         let (letter, rest) = field.split_first()?;
         let numbers = rest.split(|byte| *byte == b':').next()?;
-        let aggregation = if numbers == rest { Aggregation::Sum } else { Aggregation::Max };
+        let aggregation =
+            if numbers.len() == rest.len() { Aggregation::Sum } else { Aggregation::Max };
         let time_ms = |number: &[u8], unit_ms: u64| {
             parse_u64(number)?.checked_mul(unit_ms).filter(|ms| *ms < 1 << 60)
         };

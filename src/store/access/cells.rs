@@ -10,8 +10,24 @@ use crate::scope::Notice;
 use crate::scope::Written;
 use crate::scope::{ChangeOutcome, Keys};
 use headcount_base::Tag;
-use headcount_crdt::{Deadline, Key, Kind, LayeredBase, StringParts, Write};
+use headcount_crdt::{CellKind, Deadline, Key, Kind, LayeredBase, StringParts, Write};
 use std::ops::{ControlFlow, Range};
+
+/// The outcome of a write of overlay cells.
+struct CellsWritten {
+    is_seen: bool,
+    is_of_values: bool,
+}
+
+impl ChangeOutcome for CellsWritten {
+    fn has_changed(&self) -> bool {
+        self.is_seen
+    }
+
+    fn is_of_values(&self) -> bool {
+        self.is_of_values
+    }
+}
 
 impl Keys<'_> {
     /// The length of the visible string in bytes; `None` if there is no such key.
@@ -109,7 +125,9 @@ impl Keys<'_> {
         if self.replicates_cells() {
             let seen = bits.clone();
             let is_seen = |entry: &Entry, now_ms| entry.shows_other_bits(now_ms, seen);
-            self.put_cells(key, notice, is_seen, |whole, write| whole.put_bits(write, bits));
+            self.put_cells(key, CellKind::Bits, notice, is_seen, |whole, write| {
+                whole.put_bits(write, bits)
+            });
             return Ok(());
         }
         self.edit_string(key, notice, |string| put_bits(string, bits)).map(|_| ())
@@ -148,6 +166,7 @@ impl Keys<'_> {
     pub(super) fn put_cells(
         &mut self,
         key: KeyRef<'_>,
+        kind: CellKind,
         notice: Notice,
         is_seen: impl FnOnce(&Entry, u64) -> bool,
         put: impl FnOnce(&mut Key, &Write),
@@ -157,17 +176,16 @@ impl Keys<'_> {
         let put = |whole: &mut Key, write: &Write| {
             put(whole, &Write { tag: Tag::new(write.stamp(), writer), ..*write });
         };
-        let (mut put, mut is_seen) = (Some(put), Some(is_seen));
-        let changed = self.change_part(key, Written::Anything, notice, |entry, write| {
-            let (put, is_seen) = (put.take()?, is_seen.take()?);
+        let mut put = Some(put);
+        self.change_part(key, Written::Anything, notice, |entry, write| {
+            let put = |whole: &mut Key| put.take().into_iter().for_each(|put| put(whole, write));
             let is_seen = is_seen(entry, write.now_ms);
-            let mut whole = entry.take_key(me);
-            put(&mut whole, write);
-            entry.set_key(whole, me, write.now_ms);
             entry.encoding = StringEncoding::Grown;
-            Some(is_seen)
+            let is_in_place = entry.edit_cells(kind, me, write.now_ms, put);
+            let is_of_values = is_in_place && entry.is_listed_in(write.tombstones.gc_cycle());
+            CellsWritten { is_seen, is_of_values }
         });
-        if let (None, Some(put)) = (changed.flatten(), put) {
+        if let Some(put) = put {
             let write = self.keyspace.write(self.now_ms);
             let mut entry = Entry::empty(key.name);
             let mut whole = Key::default();
@@ -246,8 +264,10 @@ impl Entry {
 
     /// The string as a base with bits over it, so that a range can be read without building all of
     /// it. Returns `None` for other forms, whose strings are short or can be borrowed.
-    fn layered(&self, now_ms: u64) -> Option<LayeredBase<'_>> {
-        self.reading(now_ms)?.layered()
+    #[inline]
+    pub(super) fn layered(&self, now_ms: u64) -> Option<LayeredBase<'_>> {
+        let State::Whole(whole) = &*self.state else { return None };
+        whole.key.layered(now_ms)
     }
 }
 

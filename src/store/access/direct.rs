@@ -19,6 +19,8 @@ use std::sync::atomic::Ordering::Relaxed;
 
 /// Maximum number of keys that are accessed together. More would not overlap more cache misses.
 pub const DIRECT_MAX_KEYS: usize = 16;
+/// The length of the longest bitmap that is built from its overlay cells to be read directly.
+const BUILT_MAX_BYTES: usize = 16 << 10;
 
 /// The client and the time of a direct access.
 #[derive(Clone, Copy)]
@@ -185,7 +187,13 @@ impl DirectKey<'_> {
     /// [`AccessError::NeedsExclusive`] if the command needs a scope. All methods of [`DirectKey`]
     /// may return it.
     pub fn string(&self) -> Result<Option<StringValue<'_>>, AccessError> {
-        self.entry_to_read()?.map_or(Ok(None), |entry| entry.string(self.context.access.now_ms))
+        let Some(entry) = self.entry_to_read()? else { return Ok(None) };
+        let now_ms = self.context.access.now_ms;
+        // A scope reads a long bitmap in pieces, without building it.
+        if entry.layered(now_ms).is_some_and(|it| it.len_bytes() > BUILT_MAX_BYTES) {
+            return Err(AccessError::NeedsExclusive);
+        }
+        entry.string(now_ms)
     }
 
     /// The visible set, for a command that reads it.
@@ -218,9 +226,7 @@ impl DirectKey<'_> {
         let atomic_counter =
             entry.atomic_counter(self.context.access.now_ms).ok_or(AccessError::NeedsExclusive)?;
         self.note_use(entry);
-        if keyspace.is_unmarked(entry) {
-            keyspace.mark_counted(keyspace.lock_of(key), self.shard().dirty(), key.hash, entry);
-        }
+        keyspace.mark_shared(self.shard(), key, entry);
         let sum = atomic_counter.add(by)?;
         if keyspace.recording.has_history(key.name) {
             keyspace.recording.note_increment(

@@ -1,4 +1,4 @@
-//! The visible values of states that a backup has read, for RDB files.
+//! The visible values of states that a backup or DUMP has read, for RDB files and RESTORE.
 
 use super::value_snapshot::Value;
 use crate::forms::{Entry, MergeContext, NEVER_EXPIRES, State};

@@ -24,6 +24,8 @@ pub struct ListEdit<'e> {
     changed: bool,
     removals: &'e mut LoggedRemovals,
     prover: Option<RemovalProver<'e>>,
+    /// Whether pops may raise the reset vector. Release 0.5.0 then reads the whole list.
+    pops_by_vector: bool,
 }
 
 impl Keys<'_> {
@@ -54,6 +56,7 @@ impl Keys<'_> {
             state.list().is_some().then_some(state)
         }
         let prover = RemovalProver::of(self.keyspace, &key);
+        let pops_by_vector = self.keyspace.history.has_upgraded_peers() && prover.is_none();
         self.edit_or_create(
             (key, Kind::List),
             missing,
@@ -66,6 +69,7 @@ impl Keys<'_> {
                     changed: false,
                     removals,
                     prover,
+                    pops_by_vector,
                 };
                 if let (false, EditTarget::Members(state)) =
                     (list.needs_no_tombstones(), &mut list.target)
@@ -168,7 +172,7 @@ impl ListEdit<'_> {
             }
         }
         drop(view);
-        self.remove_each(indexes);
+        self.remove_range(indexes);
         count
     }
 
@@ -209,7 +213,29 @@ impl ListEdit<'_> {
 
     /// Removes the elements at these indexes, which must be in ascending order.
     pub fn remove(&mut self, indexes: &[usize]) {
-        self.remove_each(indexes.iter().copied());
+        match *indexes {
+            [first, .., last] if last - first >= indexes.len() => {
+                self.remove_each(indexes.iter().copied())
+            }
+            [first, ..] => self.remove_range(first..first + indexes.len()),
+            [] => {}
+        }
+    }
+
+    fn remove_range(&mut self, mut indexes: Range<usize>) {
+        let is_at_end = indexes.start == 0 || indexes.end == self.len();
+        if self.pops_by_vector
+            && is_at_end
+            && !indexes.is_empty()
+            && let EditTarget::Members(State::List(list)) = &mut self.target
+        {
+            let count = list.full_mut().remove_oldest(indexes.clone(), self.writer.write());
+            indexes.end -= count;
+            self.changed |= count > 0;
+        }
+        if !indexes.is_empty() {
+            self.remove_each(indexes);
+        }
     }
 
     fn remove_each(&mut self, indexes: impl DoubleEndedIterator<Item = usize>) {
@@ -256,7 +282,8 @@ impl ListEdit<'_> {
             self.changed = true;
             return;
         }
-        self.remove_each((0..indexes.start.min(len)).chain(indexes.end..len));
+        self.remove_range(indexes.end.max(indexes.start).min(len)..len);
+        self.remove_range(0..indexes.start.min(len));
     }
 
     /// The list in its current state.

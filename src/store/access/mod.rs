@@ -71,7 +71,7 @@ pub use external_change::ExternalChange;
 pub use feed_repair::{FeedVerdict, MemberEvent};
 pub use flushing::Flusher;
 pub use hash::{HashEdit, HashView};
-pub use history_reads::{KeyHistory, Series};
+pub use history_reads::{HistoryExtent, KeyHistory, Series};
 pub use history_trimming::Confirmation;
 pub use history_writes::{Histories, ScopeHistory, score_fraction};
 pub use limit::LimitReport;

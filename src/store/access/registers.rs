@@ -5,7 +5,7 @@ use crate::key::KeyRef;
 use crate::scope::Keys;
 use crate::scope::Notice;
 use headcount_crdt::hll::{self, HllEncoding, HllError, Registers};
-use headcount_crdt::{Key, Write};
+use headcount_crdt::{CellKind, Key, Write};
 use std::borrow::Cow;
 
 /// If a command raises at most this many registers, the log records only their bytes, not the whole
@@ -34,7 +34,7 @@ impl Keys<'_> {
             WIDE_MIN.. if knows_wide_cells => whole.raise_together(write, raised),
             _ => whole.raise_registers(write, raised.each()),
         };
-        self.put_cells(key, Notice::ALL, |_, _| true, raise);
+        self.put_cells(key, CellKind::Registers, Notice::ALL, |_, _| true, raise);
     }
 
     /// PFMERGE on a node that edits the string in place: raises registers, creating a missing key.

@@ -111,6 +111,9 @@ impl StreamEdit<'_> {
     /// the entry in its ledger.
     pub fn add_entry(&mut self, id: EntryId, body: &[u8], ids: EntryIds) {
         if ids.node.is_some() || self.view().has_counting_writers() {
+            if let EditTarget::Members(members) = &mut self.target {
+                members.full_mut().expect_additions();
+            }
             let me = self.write.replica();
             let (length, added, is_concurrent) = {
                 let view = self.view();

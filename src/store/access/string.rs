@@ -226,8 +226,11 @@ pub(super) fn set_string(
 ) {
     entry.encoding = StringEncoding::Plain;
     entry.recall_values(me, write.now_ms);
-    // A later SET replaces a plain string without a trace.
-    let is_string = entry.state.only_string().is_some() && !entry.is_past(write.now_ms);
+    // A deleted key has a deadline that the new one must not keep.
+    let is_string = match deadline {
+        Deadline::Keep => entry.state.only_string().is_some(),
+        Deadline::Clear | Deadline::At(_) => entry.is_replaceable_string(),
+    } && !entry.is_past(write.now_ms);
     if !is_string && (write.tombstones != Tombstones::Drop || !entry.is_compact()) {
         let mut whole = entry.take_key(me);
         whole.set_string(write, value, deadline);

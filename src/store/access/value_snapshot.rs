@@ -1,6 +1,7 @@
 //! Copies of visible values that are written elsewhere: COPY, RENAME, MOVE, SWAPDB, RESTORE.
 
 use super::data_type::DataType;
+use super::exported::ExportedValue;
 use crate::forms::{Entry, StringEncoding, with_data_type};
 use crate::key::KeyRef;
 use crate::scope::{Keys, Notice};
@@ -8,7 +9,8 @@ use headcount_base::Replica;
 use headcount_base::derived_key::DISPLACED;
 use headcount_config::EventClasses;
 use headcount_crdt::{
-    Deadline, Field, Key, MemberDeadline, MembersView, PlainPart, Score, StreamPart, Tombstones,
+    Deadline, DecodedState, Field, Key, MemberDeadline, MembersView, PlainPart, Score, StreamPart,
+    Tombstones,
 };
 
 /// A visible value and its deadline.
@@ -86,14 +88,15 @@ impl Copies<'_, '_> {
     /// RESTORE: replaces a key by the value that `state` showed at `read_ms`, as new writes of this
     /// node. Members that have expired since are left out, and the key gets the deadline
     /// `expires_at_ms`. If nothing is left, deletes the key and returns false.
-    pub fn put_visible(
+    pub fn put_visible<'s>(
         &mut self,
         key: KeyRef<'_>,
-        state: Key,
+        state: impl Into<DecodedState<'s>>,
         read_ms: u64,
         expires_at_ms: Option<u64>,
     ) -> bool {
-        self.put_or_delete(key, Value::of_state(key.name, state, read_ms), expires_at_ms)
+        let shown = ExportedValue::of_decoded(key.name, state.into(), read_ms);
+        self.put_or_delete(key, shown.map(|it| it.value), expires_at_ms)
     }
 
     /// As [`Copies::put_visible`], for a value from a dump of Redis or Valkey.
@@ -223,6 +226,11 @@ impl Value {
         let mut entry = Entry::empty(name);
         entry.set_key(state, Default::default(), read_ms);
         Value::of_entry(&entry, Replica::default(), read_ms)
+    }
+
+    /// Copies the value of a key that the scope holds exclusively; `None` if there is none.
+    pub fn of_key(keys: &Keys<'_>, key: KeyRef<'_>) -> Option<Value> {
+        Value::of_entry(keys.entry(key).ok()??, keys.keyspace.me(), keys.now_ms)
     }
 
     /// Copies the value of an entry whose expired data has been purged.

@@ -35,7 +35,9 @@ impl<'k> Converter<'k> {
         let (mut scope, _none_created) = self.hold_all(now_ms);
         self.keyspace.set_me(me);
         for lock in scope.guards.locks().collect::<Vec<_>>() {
-            for entry in scope.shard_by_lock(lock).iter_mut() {
+            let shard = scope.shard_by_lock(lock);
+            for position in 0..shard.len() {
+                let Some(entry) = shard.at_mut(position) else { continue };
                 let key = entry.take_key(before);
                 entry.set_key(key, me, now_ms);
                 if self.keyspace.history.chunks_lists() {

@@ -16,10 +16,10 @@
 
 use super::OldNames;
 use crate::forms::{DIRTY, EXPIRED, Entry, HAS_TOMBSTONES};
-use crate::key::KeyRef;
+use crate::key::{KeyRef, may_have_tokens};
 use crate::table::{EntrySummary, Keyspace, ListedKey, Shard, db_of};
 use headcount_base::{Name, Tag};
-use headcount_crdt::{Adoption, Dropped, Due, GcCycle, Key, Postponed};
+use headcount_crdt::{Adoption, Deletion, Dropped, Due, GcCycle, Key, Postponed};
 use smallvec::SmallVec;
 use std::collections::BTreeSet;
 
@@ -129,7 +129,20 @@ impl TombstoneCollector<'_> {
                 false => listings.contains(&listed.with_tombstones(entry.tombstones_noted())),
             };
             let is_unlisted = !has_gc_cycles && !is_whole && entry.flags.has(HAS_TOMBSTONES);
+            let last = self.last_tombstone(entry, key).filter(|_| is_whole && old.is_none());
             shard.collected = shard.collected.max(confirmed.upto);
+            if let Some(id) = last {
+                self.keyspace.drop_key_locked(&mut shard, key);
+                step.dropped.push((key.db, name.clone(), Dropped::generation(id)));
+                continue;
+            }
+            let is_usual = old.is_none() && !due.is_rest() && due.rest().is_none();
+            if is_usual
+                && !is_unlisted
+                && self.collect_in_place(&mut shard, key, (due, is_whole), step, now_ms)
+            {
+                continue;
+            }
             self.edit_garbage(&mut shard, key, now_ms, |_, state| {
                 let is_old = |id| old.is_some_and(|old| old.has_generation(key, id));
                 let tables = state.collect_tables(now_ms, due, |id| !is_old(id));
@@ -226,11 +239,43 @@ impl TombstoneCollector<'_> {
         });
     }
 
+    /// The id of the entry's generation, if a drained inline tombstone is all that the entry has.
+    /// Its collection leaves nothing, so it needs no whole key.
+    fn last_tombstone(self, entry: &Entry, key: KeyRef<'_>) -> Option<Tag> {
+        let Deletion { id, deadline, .. } = entry.deletion(self.keyspace.me())?;
+        let has_more = deadline.at_ms().is_some() || entry.has_superseded();
+        (!has_more && !entry.flags.has(DIRTY) && !may_have_tokens(key.db, key.name)).then_some(id)
+    }
+
     fn settle_deadlines(self, shard: &mut Shard, key: KeyRef<'_>, now_ms: u64) {
         // Data whose expiry is noticed only now is not confirmed yet, so it becomes a new
         // tombstone.
         self.keyspace.purge_expired(shard, key, now_ms);
         self.keyspace.adopt_deadlines(shard, key, Adoption::Confirmed, now_ms);
+    }
+
+    /// Drops the garbage of a visible key that holds only a packed collection. Returns false if
+    /// that needs the whole key.
+    fn collect_in_place(
+        self,
+        shard: &mut Shard,
+        key: KeyRef<'_>,
+        (due, is_whole): (Due, bool),
+        step: &mut CollectionStep,
+        now_ms: u64,
+    ) -> bool {
+        let edit = |entry: &mut Entry| {
+            (entry.is_lasting(now_ms) && !entry.has_superseded()).then_some(())?;
+            let (id, members) = (entry.id(), entry.state.members_mut()?);
+            let collected = members.collect_in_place(due, is_whole, step.budget)?;
+            step.budget -= collected.removed.len();
+            let dropped = Some(Dropped::members(id, members.kind(), collected));
+            let dropped = dropped.filter(|dropped| !dropped.is_empty());
+            step.dropped.extend(dropped.map(|it| (key.db, Name::from_slice(key.name), it)));
+            let is_unfinished = members.has_member_tombstones();
+            Some((Collected { is_unfinished, ..Collected::default() }, false))
+        };
+        self.edit_entry(shard, key, now_ms, edit).is_some()
     }
 
     /// Lets `edit` drop garbage of a key, and removes the entry if nothing is left.
@@ -241,17 +286,32 @@ impl TombstoneCollector<'_> {
         now_ms: u64,
         edit: impl FnOnce(&mut Entry, &mut Key) -> Collected,
     ) {
-        let Some(position) = shard.position(key.hash, key.name) else { return };
-        let Some(entry) = shard.at_mut(position) else { return };
+        self.edit_entry(shard, key, now_ms, |entry| {
+            let mut state = entry.take_key(self.keyspace.me());
+            let collected = edit(entry, &mut state);
+            entry.recall_newest(&mut state);
+            state.note_removed(now_ms);
+            let is_empty = state.generations().is_empty();
+            entry.set_key(state, self.keyspace.me(), now_ms);
+            entry.state.shrink_emptied();
+            Some((collected, is_empty))
+        });
+    }
+
+    /// As [`TombstoneCollector::edit_garbage`], for an `edit` of the entry itself, which also
+    /// returns whether nothing is left. If it returns `None`, so does this function.
+    fn edit_entry(
+        self,
+        shard: &mut Shard,
+        key: KeyRef<'_>,
+        now_ms: u64,
+        edit: impl FnOnce(&mut Entry) -> Option<(Collected, bool)>,
+    ) -> Option<()> {
+        let position = shard.position(key.hash, key.name)?;
+        let entry = shard.at_mut(position)?;
         let before = EntrySummary::of(entry);
-        let mut state = entry.take_key(self.keyspace.me());
-        let Collected { resets, waits, is_unfinished } = edit(entry, &mut state);
-        entry.recall_newest(&mut state);
-        state.note_removed(now_ms);
-        let is_empty = state.generations().is_empty();
+        let (Collected { resets, waits, is_unfinished }, is_empty) = edit(entry)?;
         let is_gone = is_empty && !entry.flags.has(DIRTY);
-        entry.set_key(state, self.keyspace.me(), now_ms);
-        entry.state.shrink_emptied();
         self.keyspace.update_flags(key.db, entry, now_ms);
         let after = EntrySummary::of(entry);
         let is_new = waits || after.tombstones != 0 && after.tombstones != before.tombstones;
@@ -273,6 +333,7 @@ impl TombstoneCollector<'_> {
         } else {
             self.keyspace.set_aside_superseded(key.db, shard, position);
         }
+        Some(())
     }
 
     /// `is_whole` means that the key's latest tombstone is confirmed, too.

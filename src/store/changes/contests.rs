@@ -19,7 +19,11 @@ impl Contests<'_> {
             DecodedState::Plain(plain) => plain.base.is_some(),
             DecodedState::Members(.., delta) => matches!(delta, MembersDelta::Stream(_)),
             DecodedState::Key(_) => true,
-            DecodedState::Count(_) | DecodedState::FieldCount(..) | DecodedState::Patch(_) => false,
+            DecodedState::Count(_)
+            | DecodedState::Deletion(_)
+            | DecodedState::Cells(_)
+            | DecodedState::FieldCount(..)
+            | DecodedState::Patch(_) => false,
         };
         if !may_contest {
             return;

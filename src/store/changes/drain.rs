@@ -378,6 +378,9 @@ impl Entry {
                 let renewal = (is_partial && plain.counted.is_none()).then(|| renewal_of(&plain));
                 return sink(&self.name, &renewal.as_ref().map_or(Delta::Plain(plain), Delta::Key));
             }
+            if let Some(deletion) = self.deletion(me) {
+                return sink(&self.name, &Delta::Deletion(deletion));
+            }
             let (id, ends) = (self.id(), self.deadline(me));
             if omits_others
                 && let Some(State::Hash(fields)) = self.state.in_place()
@@ -402,6 +405,9 @@ impl Entry {
                 }
                 return sink(&self.name, &Delta::Count(&count));
             }
+        }
+        if let Some(cells) = stable.is_empty().then(|| self.take_cells(me)).flatten() {
+            return sink(&self.name, &Delta::Cells(&cells));
         }
         let mut state = self.take_delta(me);
         state.drop_old_offers(since.ms());

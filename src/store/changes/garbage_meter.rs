@@ -76,6 +76,7 @@ fn garbage_bytes(entry: &Entry) -> usize {
     let collections = generations().flat_map(|it| it.collections().each()).map(|(_, it)| it);
     let collections = collections.chain(entry.state.members().and_then(Members::as_full));
     entry.state.heap_bytes()
+        + entry.state.members().map_or(0, Members::packed_reset_bytes)
         + collections.map(|it| UNPACKED_BYTES + it.tombstone_bytes()).sum::<usize>()
         + generations().map(|it| UNPACKED_BYTES + it.counter().unstable_bytes()).sum::<usize>()
 }

@@ -3,7 +3,7 @@
 use super::collect::TombstoneCollector;
 use crate::forms::{Entry, HAS_TOMBSTONES, NEVER_EXPIRES};
 use crate::key::KeyRef;
-use crate::table::{Cause, Change, CycleEnd, EntrySummary, ListedKey, db_of};
+use crate::table::{AT_ONCE, Cause, Change, CycleEnd, EntrySummary, ListedKey, db_of};
 use headcount_base::hash::hash_name;
 use headcount_base::{Name, Replica, Tag};
 use headcount_crdt::{DeadlineRegister, GcCycle, Key};
@@ -16,7 +16,9 @@ pub(super) const ENTRIES_PER_KEY: usize = 16;
 #[derive(Debug)]
 pub struct EndedGcCycle {
     pub gc_cycle: GcCycle,
-    keys: std::iter::Flatten<std::vec::IntoIter<Vec<ListedKey>>>,
+    /// The keys of the current chunk, and the later chunks.
+    keys: std::vec::IntoIter<ListedKey>,
+    chunks: std::vec::IntoIter<Vec<ListedKey>>,
     end: CycleEnd,
 }
 
@@ -25,11 +27,15 @@ impl TombstoneCollector<'_> {
     /// reports all of their tombstones.
     pub fn end_gc_cycle(self, now_ms: u64) -> EndedGcCycle {
         let (gc_cycle, keys, end) = self.keyspace.gc.end_cycle(now_ms);
-        EndedGcCycle { gc_cycle, keys: keys.into_iter().flatten(), end }
+        EndedGcCycle { gc_cycle, keys: Default::default(), chunks: keys.into_iter(), end }
     }
 
     /// Adds the next key of a GC cycle to `list`. Returns false if none is left.
     pub fn list_next(self, ended: &mut EndedGcCycle, list: &mut Vec<ListedKey>) -> bool {
+        if ended.keys.len() == 0 {
+            ended.keys = ended.chunks.next().unwrap_or_default().into_iter();
+        }
+        self.prefetch(ended.keys.as_slice());
         let Some(listed) = ended.keys.next() else { return false };
         let (CycleEnd { ended_ms, noted_ms, is_set_back }, me) = (ended.end, self.keyspace.me());
         let start = list.len();
@@ -57,6 +63,15 @@ impl TombstoneCollector<'_> {
         true
     }
 
+    /// Precedes the work on the first of the `remaining` keys of a list, and now and then
+    /// prefetches the next few.
+    #[inline]
+    pub fn prefetch(self, remaining: &[ListedKey]) {
+        if remaining.len().is_multiple_of(AT_ONCE) {
+            self.keyspace.prefetch_listed(remaining);
+        }
+    }
+
     /// The name of a listed key, unless it is gone. There are several if their hashes are equal.
     pub fn names_of(self, listed: ListedKey) -> SmallVec<Name, 1> {
         let key = listed.named(&[]);
@@ -79,9 +94,10 @@ impl TombstoneCollector<'_> {
         while let Some(lock) = locks.next_if(|_| budget > 0) {
             let mut shard = self.keyspace.shard(lock).write();
             budget = budget.saturating_sub(shard.len() / ENTRIES_PER_KEY);
-            for entry in
-                shard.iter_mut().filter(|it| it.flags.has(HAS_TOMBSTONES) || it.noted() > 0)
-            {
+            for position in 0..shard.len() {
+                let is_listed = |it: &Entry| it.flags.has(HAS_TOMBSTONES) || it.noted() > 0;
+                let found = shard.at(position).is_some_and(is_listed);
+                let Some(entry) = found.then(|| shard.at_mut(position)).flatten() else { continue };
                 entry.note_unlisted();
                 self.keyspace.gc.note_key(ListedKey::new(db_of(lock), hash_name(&entry.name)));
             }

@@ -124,6 +124,9 @@ impl Keyspace {
         if self.needs_whole_key(shard, key, theirs) {
             return None;
         }
+        if let DecodedState::Cells(cells) = theirs {
+            return self.merge_cells(shard, key, cells, now_ms);
+        }
         let (position, mut new) = (shard.position(key.hash, key.name), None);
         let entry = match position {
             Some(position) => shard.at_mut(position)?,
@@ -185,6 +188,8 @@ impl Keyspace {
             DecodedState::Key(_)
             | DecodedState::Plain(_)
             | DecodedState::Count(_)
+            | DecodedState::Deletion(_)
+            | DecodedState::Cells(_)
             | DecodedState::Patch(_) => false,
         };
         let stable = &shard.stable_deadlines;

@@ -62,11 +62,11 @@ impl Keyspace {
         let stable = shard.stable_deadlines_of(key.hash, self.me());
         let Some(position) = shard.position(key.hash, name) else { return MergeOutcome::USUAL };
         // The merge has changed the key if it changes the fingerprint of the current state.
-        let is_behind = shard.at(position).is_some_and(|entry| entry.flags.has(DIRTY | STALE));
+        let is_behind = shard.at_mut(position).is_some_and(|it| it.flags.has(DIRTY | STALE));
         if is_behind && self.history.keeps_digests() {
             self.refresh_fingerprint(db, shard, position, now_ms);
         }
-        let fingerprint = shard.fingerprints.get(position);
+        let fingerprint = shard.fingerprints.get(position).in_digests();
         let Some(entry) = shard.at_mut(position) else { return MergeOutcome::USUAL };
         let before = EntrySummary::of(entry);
         let hooks =

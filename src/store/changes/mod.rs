@@ -16,6 +16,7 @@ mod gc_cycles;
 mod large_collections;
 mod load;
 mod merge;
+mod merge_cells;
 mod merge_hooks;
 mod merge_key;
 mod old_names;

@@ -1,12 +1,12 @@
 //! Reads the states that this node sends to other replicas.
 
 use super::merge_key::is_stable;
-use crate::forms::Entry;
+use crate::forms::{DIRTY, Entry};
 use crate::key::KeyRef;
 use crate::scope::Keys;
 use crate::table::{Keyspace, Shard, db_of};
 use headcount_base::{Name, Replica};
-use headcount_crdt::{Key, MemberCursor};
+use headcount_crdt::{Delta, Key, MemberCursor};
 
 /// Number of members of a large collection that are read under one lock.
 const MEMBERS_AT_ONCE: usize = 4096;
@@ -101,6 +101,19 @@ impl ScopeStates<'_, '_> {
         let state_of = |entry: &Entry| entry.to_full_key(me);
         self.keys.with_shard(self.keys.keyspace.lock_of(key), |shard| {
             without_stable(shard, key, me, state_of)
+        })
+    }
+
+    /// Passes what [`ScopeStates::replicated`] returns to `sink`, without copying it. Returns
+    /// `None` unless the key is small, and all of its changes have been drained. The scope holds
+    /// the key exclusively.
+    pub fn with_drained<R>(self, key: KeyRef<'_>, sink: impl FnOnce(&Delta<'_>) -> R) -> Option<R> {
+        let me = self.keys.keyspace.me();
+        self.keys.with_shard(self.keys.keyspace.lock_of(key), |shard| {
+            let entry = shard.find(key.hash, key.name)?;
+            let is_whole = shard.stable_deadlines_of(key.hash, me).is_empty();
+            (is_whole && entry.is_small() && !entry.flags.has(DIRTY))
+                .then(|| entry.with_whole_state(me, sink))
         })
     }
 

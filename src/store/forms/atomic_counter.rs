@@ -2,6 +2,7 @@
 
 use super::access_error::AccessError;
 use super::rising_counter::RisingCounter;
+use super::small_count::SmallCounter;
 use crate::locks::sync::{AtomicI64, AtomicU64, Ordering};
 use headcount_base::Stamp;
 use headcount_crdt::CounterCell;
@@ -80,6 +81,7 @@ impl AtomicCounter {
 /// A counter that can be incremented under a shared lock.
 pub(crate) enum SharedCounter<'a> {
     Rising(&'a RisingCounter),
+    Small(&'a SmallCounter),
     Any(&'a AtomicCounter),
 }
 
@@ -88,6 +90,7 @@ impl SharedCounter<'_> {
     pub(crate) fn value(&self) -> i64 {
         match self {
             SharedCounter::Rising(counter) => counter.value(),
+            SharedCounter::Small(counter) => counter.value().into(),
             SharedCounter::Any(counter) => counter.value(),
         }
     }
@@ -95,7 +98,7 @@ impl SharedCounter<'_> {
     /// As [`AtomicCounter::subtracted`].
     pub(crate) fn subtracted(&self) -> u64 {
         match self {
-            SharedCounter::Rising(_) => 0,
+            SharedCounter::Rising(_) | SharedCounter::Small(_) => 0,
             SharedCounter::Any(counter) => counter.subtracted(),
         }
     }
@@ -105,6 +108,7 @@ impl SharedCounter<'_> {
     pub(crate) fn add(&self, by: i64) -> Result<i64, AccessError> {
         match self {
             SharedCounter::Rising(counter) => counter.add(by),
+            SharedCounter::Small(counter) => counter.add(by),
             SharedCounter::Any(counter) => counter.add(by),
         }
     }

@@ -2,7 +2,7 @@
 
 use super::entry::NEVER_EXPIRES;
 use super::form::Form;
-use headcount_base::prefetch;
+use headcount_base::prefetch_all;
 use headcount_crdt::{Compact, Kind, Members, Value};
 
 /// A collection with more members than this takes long to free.
@@ -24,7 +24,7 @@ impl<V: Value> Form for Compact<V> {
     fn load(&self) {
         match self {
             Compact::Packed(packed) => packed.load(),
-            Compact::Full(full) => prefetch(&**full),
+            Compact::Full(full) => prefetch_all(&**full),
         }
     }
 

@@ -83,20 +83,58 @@ impl Entry {
             return true;
         }
         self.load_state();
-        !self.is_compact() || matches!(*self.state, State::Hash(Compact::Full(_)))
+        !self.is_compact()
+            || matches!(
+                *self.state,
+                State::Hash(Compact::Full(_))
+                    | State::List(Compact::Full(_))
+                    | State::Stream(Compact::Full(_))
+            )
     }
 
-    pub(crate) fn load_second_step(&self) {
-        if self.state.load_box() { self.load_state() } else { self.load_parts() }
+    /// Returns whether the state is a list, a stream or a whole key in a box, which takes
+    /// [`Entry::load_parts`] and [`Entry::load_seen`] as further steps.
+    pub(crate) fn load_second_step(&self) -> bool {
+        let is_queue = matches!(*self.state, State::List(_) | State::Stream(_));
+        if self.state.load_box() {
+            self.load_state();
+            return is_queue || !self.is_compact();
+        } else if !is_queue {
+            self.load_parts();
+        }
+        is_queue
     }
 
-    /// Prefetches the contributions to a counter, or the causal context of a large hash, once
-    /// [`Entry::load_state`] has loaded the state.
+    /// Prefetches the causal context of a list or stream, or the overlay cells of a string, once
+    /// [`Entry::load_parts`] has run.
+    #[inline]
+    pub(crate) fn load_seen(&self) {
+        match &*self.state {
+            State::List(list) => list.load_seen(),
+            State::Stream(stream) => stream.load_seen(),
+            State::Whole(whole) => {
+                whole
+                    .key
+                    .only_string()
+                    .into_iter()
+                    .for_each(|it| it.counter().load_overlay_cells());
+            }
+            _ => {}
+        }
+    }
+
+    /// Prefetches the contributions to a counter and its overlays, or what a hash, list or stream
+    /// points to, once [`Entry::load_state`] has loaded the state.
     pub(crate) fn load_parts(&self) {
         if let Some(newest) = self.key().and_then(Key::newest) {
             newest.counter().cells().for_each(|(_, cell)| prefetch(cell));
+            newest.counter().load_overlays();
         } else if let State::Hash(fields) = &*self.state {
             fields.load_context();
+        } else if let State::List(list) = &*self.state {
+            list.load_parts();
+        } else if let State::Stream(stream) = &*self.state {
+            stream.load_parts();
         }
     }
 

@@ -112,12 +112,18 @@ impl State {
     /// Whether the state is a counter that can hold its deadline, or does.
     #[inline]
     pub(super) fn can_hold_times(&self) -> bool {
-        matches!(self, State::Rising { .. } | State::MergedRising { .. }) || self.holds_times()
+        matches!(self, State::Rising { .. } | State::Small { .. } | State::MergedRising { .. })
+            || self.holds_times()
     }
 
     #[inline]
     pub(super) fn holds_times(&self) -> bool {
-        matches!(self, State::ExpiringRising { .. } | State::ExpiringMerged { .. })
+        matches!(
+            self,
+            State::ExpiringRising { .. }
+                | State::ExpiringSmall { .. }
+                | State::ExpiringMerged { .. }
+        )
     }
 
     /// Makes a counter hold these times. It gets the box of the `replaced` state if that fits.
@@ -129,6 +135,10 @@ impl State {
                 count.durations = durations;
                 State::ExpiringRising { count, deadline }
             }
+            (State::ExpiringSmall { mut count, .. }, _) => {
+                count.durations = durations;
+                State::ExpiringSmall { count, deadline }
+            }
             (State::ExpiringMerged { mut count, .. }, _) => {
                 count.durations = durations;
                 State::ExpiringMerged { count, deadline }
@@ -137,6 +147,10 @@ impl State {
                 *count = ExpiringCount { count: counter, durations };
                 State::ExpiringRising { count, deadline }
             }
+            (State::Small { count: new, .. }, State::ExpiringSmall { mut count, .. }) => {
+                *count = ExpiringCount { count: *new, durations };
+                State::ExpiringSmall { count, deadline }
+            }
             (State::MergedRising { count: new, .. }, State::ExpiringMerged { mut count, .. }) => {
                 *count = ExpiringCount { count: *new, durations };
                 State::ExpiringMerged { count, deadline }
@@ -144,6 +158,10 @@ impl State {
             (State::Rising { counter, .. }, _) => {
                 let count = Box::new(ExpiringCount { count: counter, durations });
                 State::ExpiringRising { count, deadline }
+            }
+            (State::Small { count, .. }, _) => {
+                let count = Box::new(ExpiringCount { count: *count, durations });
+                State::ExpiringSmall { count, deadline }
             }
             (State::MergedRising { count, .. }, _) => {
                 let count = Box::new(ExpiringCount { count: *count, durations });
@@ -159,6 +177,9 @@ impl State {
         let created = ShortStamp::new(self.created()).unwrap_or(ShortStamp::NEVER);
         match self {
             State::ExpiringRising { count, .. } => State::Rising { counter: count.count, created },
+            State::ExpiringSmall { count, .. } => {
+                State::Small { count: Box::new(count.count), created }
+            }
             State::ExpiringMerged { count, .. } => {
                 State::MergedRising { count: Box::new(count.count), created }
             }

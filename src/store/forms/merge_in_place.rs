@@ -13,8 +13,8 @@ use super::{EXPIRED, VISIBLE};
 use headcount_base::derived_key::Derived;
 use headcount_base::{Replica, Tag};
 use headcount_crdt::{
-    Compact, Count, Deadline, DeadlineRegister, DecodedState, Field, Generation, MembersDelta,
-    Merged, Plain, Tombstones,
+    Compact, Count, Deadline, DeadlineRegister, DecodedState, Deletion, Field, Generation,
+    MembersDelta, Merged, Plain, Tombstones,
 };
 
 /// What a merge needs to know about the node and the entry.
@@ -39,6 +39,7 @@ impl Entry {
         let has_changed = match theirs {
             DecodedState::Count(count) if is_same(count.id) => self.merge_count(count, context)?,
             DecodedState::Plain(plain) if is_same(plain.id) => self.merge_string(plain, context)?,
+            DecodedState::Deletion(it) if is_same(it.id) => self.merge_deletion(it, context)?,
             DecodedState::Members(id, deadline, delta) if is_same(*id) => {
                 if context.is_new {
                     self.set_id(CompactId::of(*id)?);
@@ -69,12 +70,7 @@ impl Entry {
             DecodedState::Count(Count { id, deadline, created, cells }) => {
                 let known = self.state.created();
                 (*created <= known && is_same(self, *id, deadline)).then_some(())?;
-                *has_changed = if let Some(count) = self.state.merged_rising_mut() {
-                    count.raise(known, cells, me)?
-                } else {
-                    let State::Merged { count, .. } = self.state.in_place()? else { return None };
-                    count.raise(known, cells, me)?
-                };
+                *has_changed = self.state.raise_cells(known, cells, me)?;
                 Some(())
             }
             DecodedState::Members(id, deadline, MembersDelta::Set(delta)) => {
@@ -136,16 +132,24 @@ impl Entry {
         Some(true)
     }
 
-    /// Replaces a string by one that was written later.
+    /// Replaces a string, or its tombstone, by one that was written later.
     fn merge_string(&mut self, theirs: &Plain<'_>, context: &MergeContext) -> Option<bool> {
         let string = theirs.base.filter(|_| theirs.counted.is_none())?;
         let mut deadline = theirs.deadline;
         if !context.is_new {
-            let mine = self.plain(context.me).filter(|mine| mine.counted.is_none())?;
-            deadline = Some(mine.deadline).filter(|it| !it.had_passed_at(theirs.created))?;
+            let (written, mine) = match self.plain(context.me) {
+                Some(it) => {
+                    it.counted.is_none().then(|| (Tag::new(it.created, it.replica), it.deadline))?
+                }
+                None => self
+                    .deletion(context.me)
+                    .filter(|it| it.added == 0)
+                    .map(|it| (it.created, it.deadline))?,
+            };
+            deadline = Some(mine).filter(|it| !it.had_passed_at(theirs.created))?;
             deadline.merge(&theirs.deadline);
-            if Tag::new(theirs.created, theirs.replica) <= Tag::new(mine.created, mine.replica) {
-                return (deadline == mine.deadline).then_some(false);
+            if Tag::new(theirs.created, theirs.replica) <= written {
+                return (deadline == mine).then_some(false);
             }
         }
         if deadline.is_past(context.now_ms) {
@@ -169,6 +173,24 @@ impl Entry {
             context.me,
         )?);
         Some(true)
+    }
+
+    /// Replaces a string, a counter or a tombstone by a tombstone that covers it.
+    fn merge_deletion(&mut self, theirs: &Deletion, context: &MergeContext) -> Option<bool> {
+        let MergeContext { me, now_ms, is_new, .. } = *context;
+        let mut deadline = theirs.deadline;
+        if !is_new {
+            let mine = self.after_deletion(me).filter(|mine| theirs.covers(mine))?;
+            if mine.deadline.had_passed_at(theirs.created.stamp) || self.has_superseded() {
+                return None;
+            }
+            deadline.merge(&mine.deadline);
+        }
+        if deadline.is_past(now_ms) {
+            return None;
+        }
+        let had_value = self.kind(now_ms).is_some();
+        self.set_deletion(&Deletion { deadline, ..*theirs }, me).map(|()| had_value)
     }
 
     /// Merges a new deadline of a string that the entry has, without copying the string.

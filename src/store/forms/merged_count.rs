@@ -1,4 +1,4 @@
-//! A counter to which several replicas have contributed.
+//! A counter to which several replicas have contributed, and which is too large for `small_count`.
 
 use super::access_error::AccessError;
 use super::atomic_counter::{AtomicCounter, SharedCounter};

@@ -1,7 +1,8 @@
 //! How the store holds one key in memory. An `Entry` has the key's name, its deadline, and its
 //! value in one of these forms, which `state` lists and `form` explains:
 //!
-//! - counters: `rising_counter`, `own_count`, `merged_count`, `based_count`, `packed_number`;
+//! - counters: `rising_counter`, `own_count`, `small_count`, `merged_count`, `based_count`,
+//!   `packed_number`;
 //! - counters with a deadline: `expiring_count`;
 //! - strings: `stamped_string`, `brief_string`, `growing_string`, `updated_string`;
 //! - tombstones of both: `deleted`;
@@ -11,18 +12,21 @@
 //!
 //! All but these last two are *compact* forms. `smallest_form` chooses the form, and `whole_key`
 //! converts between a form and the whole state. `merge_in_place` merges without that conversion.
+//! `overlaid` changes the bits and registers of a whole key in place.
 //! `superseded` holds expired generations apart from the state.
 //!
 //! An entry takes 48 bytes: 24 for the name (up to 23 bytes in place), 16 for the state, 4 for its
-//! usage, and 4 for flags and the writer. A node with peers also keeps a fingerprint of 8 bytes. On
-//! the heap, a form takes these bytes:
+//! usage, and 4 for flags and the writer. A node with peers also keeps a fingerprint of 8 bytes,
+//! except for the counters of a large database. On the heap, a form takes these bytes:
 //!
 //! | state | bytes |
 //! |---|---|
 //! | a counter that one node has incremented | none |
 //! | the same with a deadline | 16 |
 //! | a counter that one node has incremented and decremented | 24 |
-//! | a counter of about three nodes that was never set | 32, or 48 after a decrement here |
+//! | a counter below 65,536 that up to three nodes have incremented | 16 |
+//! | the same with a deadline | 24 |
+//! | any other counter of about three nodes that was never set | 32, or 48 after a decrement here |
 //! | the same with a deadline | 40, or 80 after a decrement here |
 //! | an integer that one node has set and then incremented | 40 |
 //! | a string | 8, and its bytes |
@@ -57,10 +61,12 @@ mod later_window;
 mod long_list;
 mod merge_in_place;
 mod merged_count;
+mod overlaid;
 mod own_count;
 mod packed_number;
 mod rising_counter;
 mod short_number;
+mod small_count;
 mod smallest_form;
 mod stamped_string;
 mod state;

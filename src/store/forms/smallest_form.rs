@@ -10,6 +10,7 @@ use super::own_count::OwnCount;
 use super::packed_number::PackedNumber;
 use super::rising_counter::RisingCounter;
 use super::short_number::ShortNumber;
+use super::small_count::SmallCount;
 use super::state::State;
 use super::updated_string::UpdatedString;
 use headcount_base::number::parse_i64;
@@ -66,12 +67,12 @@ impl Compacted {
             return Compacted::of_one(State::counted(counter, created), writer, id, deadline, me);
         }
         let short = ShortStamp::new(created)?;
-        let state = match MergedRising::of(created, cells, me) {
-            Some(count) => State::MergedRising { count: Box::new(count), created: short },
-            None => State::Merged {
-                count: Box::new(MergedAny::of(created, cells, me)?),
-                created: short,
-            },
+        let state = if let Some(count) = SmallCount::of(created, cells, me) {
+            State::Small { count: Box::new(count), created: short }
+        } else if let Some(count) = MergedRising::of(created, cells, me) {
+            State::MergedRising { count: Box::new(count), created: short }
+        } else {
+            State::Merged { count: Box::new(MergedAny::of(created, cells, me)?), created: short }
         };
         Compacted::of_several(state, id, deadline, me)
     }

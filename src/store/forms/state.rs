@@ -14,6 +14,7 @@ use super::own_count::OwnCount;
 use super::packed_number::PackedNumber;
 use super::rising_counter::RisingCounter;
 use super::short_number::ShortNumber;
+use super::small_count::SmallCount;
 use super::stamped_string::StampedString;
 use super::updated_string::UpdatedString;
 use super::whole::Whole;
@@ -43,10 +44,13 @@ macro_rules! state {
         pub(crate) enum State {
             Rising { counter: RisingCounter, created: ShortStamp },
             OwnCount(Box<OwnCount>),
+            Small { count: Box<SmallCount>, created: ShortStamp },
             MergedRising { count: Box<MergedRising>, created: ShortStamp },
             Merged { count: Box<MergedAny>, created: ShortStamp },
             /// `Rising` with the deadline of its entry. Only the entry converts between the two.
             ExpiringRising { count: Box<ExpiringCount<RisingCounter>>, deadline: ShortDeadline },
+            /// The same for `Small`.
+            ExpiringSmall { count: Box<ExpiringCount<SmallCount>>, deadline: ShortDeadline },
             /// The same for `MergedRising`.
             ExpiringMerged { count: Box<ExpiringCount<MergedRising>>, deadline: ShortDeadline },
             Based(Box<BasedCount>),
@@ -75,9 +79,11 @@ macro_rules! state {
                 match $state {
                     State::Rising { counter: $form, .. } => $result,
                     State::OwnCount($form) => $result,
+                    State::Small { count: $form, .. } => $result,
                     State::MergedRising { count: $form, .. } => $result,
                     State::Merged { count: $form, .. } => $result,
                     State::ExpiringRising { count: $form, .. } => $result,
+                    State::ExpiringSmall { count: $form, .. } => $result,
                     State::ExpiringMerged { count: $form, .. } => $result,
                     State::Based($form) => $result,
                     State::Short { number: $form, .. } => $result,
@@ -220,11 +226,13 @@ impl State {
     pub(crate) fn created(&self) -> Stamp {
         match self {
             State::Rising { created, .. }
+            | State::Small { created, .. }
             | State::MergedRising { created, .. }
             | State::Short { created, .. }
             | State::Brief { created, .. }
             | State::Merged { created, .. } => created.stamp(),
             State::ExpiringRising { count, deadline } => count.times(*deadline).created,
+            State::ExpiringSmall { count, deadline } => count.times(*deadline).created,
             State::ExpiringMerged { count, deadline } => count.times(*deadline).created,
             _ => Stamp::NEVER,
         }

@@ -11,7 +11,7 @@ pub(crate) struct Whole {
     pub(crate) key: Key,
     /// The earliest time at which one of the key's generations or members expires.
     pub(crate) first_expiry_ms: u64,
-    /// The cardinality, if the key is a HyperLogLog. Each change of the key makes a new `Whole`.
+    /// The cardinality, if the key is a HyperLogLog. Each change of the key discards it.
     pub(crate) cardinality: CachedCardinality,
     /// The digest of the key's tombstones as of its last change ([`Key::tombstones_hash`]).
     pub(crate) tombstones: u64,

@@ -123,10 +123,23 @@ impl Entry {
         self.is_merged_count() && self.flags.has(PARTLY_DIRTY)
     }
 
+    /// Whether the entry has one of the compact forms of a counter that was never set or reset.
+    #[inline]
+    pub(crate) fn is_count(&self) -> bool {
+        matches!(
+            *self.state,
+            State::Rising { .. } | State::ExpiringRising { .. } | State::OwnCount(_)
+        ) || self.is_merged_count()
+    }
+
     pub(crate) fn is_merged_count(&self) -> bool {
         matches!(
             *self.state,
-            State::MergedRising { .. } | State::Merged { .. } | State::ExpiringMerged { .. }
+            State::Small { .. }
+                | State::MergedRising { .. }
+                | State::Merged { .. }
+                | State::ExpiringSmall { .. }
+                | State::ExpiringMerged { .. }
         )
     }
 
@@ -219,12 +232,13 @@ impl Entry {
     /// DEL: resets everything that this node has seen of the key.
     pub(crate) fn delete(&mut self, me: Replica, write: &Write) {
         self.recall_values(me, write.now_ms);
-        // The inline tombstones can only keep a deadline that this replica has written.
-        let is_own = !self.is_past(write.now_ms) && self.deadline_writer(me) == me;
-        if let Some(state) = self.state.deleted().filter(|_| is_own) {
-            let deadline = self.deadline(me);
-            let stamp = deadline.tag().stamp;
-            return self.set_state(state, DeadlineWriter::Writer, stamp, deadline.at_ms());
+        let deletion = self.after_deletion(me).filter(|_| !self.is_past(write.now_ms));
+        if deletion.and_then(|deletion| self.set_deletion(&deletion, me)).is_some() {
+            return;
+        }
+        let members = self.state.members_mut();
+        if members.and_then(|it| it.delete_in_place(write.tombstones)).is_some() {
+            return;
         }
         let mut whole = self.take_key(me);
         whole.delete(write);

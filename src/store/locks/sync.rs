@@ -5,14 +5,14 @@
 #[cfg(not(feature = "model"))]
 pub(crate) use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
 #[cfg(not(feature = "model"))]
-pub(crate) use std::sync::atomic::{AtomicI64, AtomicU8, AtomicU64, Ordering};
+pub(crate) use std::sync::atomic::{AtomicI64, AtomicU8, AtomicU16, AtomicU64, Ordering};
 #[cfg(not(feature = "model"))]
 pub(crate) use timed::{leave_to_others, read_for, write_for};
 
 #[cfg(feature = "model")]
 pub(crate) use model::{Mutex, RwLock, leave_to_others, read_for, write_for};
 #[cfg(feature = "model")]
-pub(crate) use shuttle::sync::atomic::{AtomicI64, AtomicU8, AtomicU64, Ordering};
+pub(crate) use shuttle::sync::atomic::{AtomicI64, AtomicU8, AtomicU16, AtomicU64, Ordering};
 #[cfg(feature = "model")]
 pub(crate) use shuttle::sync::{RwLockReadGuard, RwLockWriteGuard};
 

@@ -210,9 +210,7 @@ impl<'k> Keys<'k> {
     pub(crate) fn mark_shared(&self, key: KeyRef<'_>, entry: &Entry) -> Result<(), AccessError> {
         let shard = self.guard(key).map(Guard::shard).filter(|shard| !shard.needs_copy(key));
         let shard = shard.ok_or(AccessError::NeedsExclusive)?;
-        if self.keyspace.is_unmarked(entry) {
-            self.keyspace.mark_counted(self.keyspace.lock_of(key), shard.dirty(), key.hash, entry);
-        }
+        self.keyspace.mark_shared(shard, key, entry);
         Ok(())
     }
 
@@ -235,6 +233,10 @@ impl<'k> Keys<'k> {
         for keys in keys.chunks(AT_ONCE) {
             let held = |key: &KeyRef<'_>| Some((self.guard(*key)?.shard(), key.hash));
             load_entries(keys.iter().filter_map(held));
+            if self.are_exclusive() && self.keyspace.history.tracks_changes() {
+                let shards = keys.iter().filter_map(held);
+                shards.for_each(|(shard, _)| shard.dirty().lock().prefetch_end());
+            }
         }
     }
 

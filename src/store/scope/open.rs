@@ -207,6 +207,9 @@ impl Keyspace {
             return Some(Keys::new(self, Guards::none(), None, now_ms));
         }
         let (mode, mut locks) = (self.mode_for(mode), SmallVec::<u32, 16>::new());
+        if keys.len() > PREFETCHED_BY_PIPELINE {
+            self.load_shards(keys, mode == Mode::Exclusive);
+        }
         locks.extend(keys.iter().map(|key| self.lock_of(*key)));
         locks.sort_unstable();
         locks.dedup();

@@ -3,6 +3,11 @@
 /// The result of an operation on an entry, which tells whether users see a change.
 pub(crate) trait ChangeOutcome {
     fn has_changed(&self) -> bool;
+
+    /// Whether only values have changed, so that the entry needs no accounting.
+    fn is_of_values(&self) -> bool {
+        false
+    }
 }
 
 /// The result of a caller's edit, and whether the edit has changed anything.

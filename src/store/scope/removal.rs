@@ -3,12 +3,17 @@
 
 use super::author::Notice;
 use super::keys::Keys;
+use super::written::Written;
 use crate::forms::Entry;
 use crate::key::KeyRef;
 use crate::table::{Garbage, Removal};
 use headcount_base::Name;
 use headcount_crdt::{Compact, Deadline, Kind, MemberRemoval, Tombstones, Value};
 use smallvec::SmallVec;
+
+/// The number of removals of one edit from which members leave tombstones. A drain takes those in
+/// short steps, and the names of removed members all at once.
+const LOGGED_MAX: usize = 64;
 
 /// The members that an edit has removed without tombstones, which the log has to record by name.
 #[derive(Debug, Default)]
@@ -30,7 +35,7 @@ impl LoggedRemovals {
         name: &[u8],
         tombstones: Tombstones,
     ) -> bool {
-        if !self.is_allowed {
+        if !self.is_allowed || self.members.len() >= LOGGED_MAX && V::KIND != Kind::Stream {
             return members.remove(name, tombstones);
         }
         self.note(members.remove_logged(name, tombstones), name)
@@ -67,7 +72,7 @@ impl<'k> Keys<'k> {
             return self.remove(key);
         }
         let me = self.keyspace.me();
-        let visible = self.change(key, |entry, write| {
+        let visible = self.change_part(key, Written::Deletion, Notice::ALL, |entry, write| {
             let visible = entry.kind(write.now_ms).is_some();
             entry.delete(me, write);
             if afterwards == Afterwards::StaysDeleted {

@@ -50,6 +50,10 @@ impl EntryWrite<'_> {
         let result = edit(entry, &keyspace.write(now_ms));
         hooks.finish(entry, result.has_changed(), now_ms);
         let is_seen = result.has_changed() && notice.watchers;
+        if result.is_of_values() {
+            self.end_for_values(shard, is_seen);
+            return Some(Applied { result, is_seen, has_remains: false });
+        }
         let is_gone = keyspace.is_gone(entry, now_ms);
         let has_remains = self.end(shard, before, is_seen, is_gone);
         Some(Applied { result, is_seen, has_remains })
@@ -64,9 +68,14 @@ impl EntryWrite<'_> {
         edit: impl FnOnce(&mut Entry, &Write) -> Option<R>,
     ) -> Option<R> {
         let result = edit(self.begin(shard)?, &self.keyspace.write(self.now_ms))?;
-        let change = Change { cause: self.cause(), before: None, is_seen: self.notice.watchers };
-        self.keyspace.conclude(shard, (self.key, self.position), change, self.now_ms);
+        self.end_for_values(shard, self.notice.watchers);
         Some(result)
+    }
+
+    #[inline(always)]
+    fn end_for_values(&self, shard: &mut Shard, is_seen: bool) {
+        let change = Change { cause: self.cause(), before: None, is_seen };
+        self.keyspace.conclude(shard, (self.key, self.position), change, self.now_ms);
     }
 
     fn cause(&self) -> Cause {

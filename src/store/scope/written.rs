@@ -7,8 +7,10 @@ use crate::table::Keyspace;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Written {
     Anything,
-    /// A new string and its deadline, which replace a plain string of any replica.
+    /// A new string and its deadline, which replace a plain or deleted string of any replica.
     String,
+    /// The tombstones of everything in the key.
+    Deletion,
     /// Only the key's deadline.
     Deadline,
     /// An integer increment.
@@ -26,7 +28,11 @@ impl Written {
             entry.make_changeable(keyspace.me(), now_ms);
         } else if self != Written::Deadline && !is_in_place {
             entry.flags.lower(PARTLY_DIRTY);
-            let replaces = self == Written::String && entry.state.only_string().is_some();
+            let replaces = match self {
+                Written::String => entry.is_replaceable_string(),
+                Written::Deletion => entry.after_deletion(keyspace.me()).is_some(),
+                _ => false,
+            };
             if !replaces || entry.is_past(now_ms) {
                 entry.make_changeable(keyspace.me(), now_ms);
             }

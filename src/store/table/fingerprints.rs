@@ -3,13 +3,20 @@
 //! Rounds are rare and writes are not, so a change usually only marks the fingerprint as *stale*,
 //! and it is computed when a round reads it. A stale fingerprint is never 0, and its key was live
 //! when it was marked. So even stale digests tell which hash slots have keys.
+//!
+//! The fingerprint of a counter would take a ninth of its memory, so a large database does not
+//! store it. While it is stale, the digests have a placeholder for it. Otherwise it is *derived*: a
+//! round computes it again when it needs it, and so does the first change after a round, which has
+//! to take it out of the digests. A dirty counter changes without notice, so its fingerprint is
+//! never derived.
 
+use super::fingerprint_table::Held;
 use super::keyspace::{Keyspace, db_of};
 use super::shard::Shard;
-use crate::forms::{Entry, STALE, State, VISIBLE};
+use crate::forms::{DIRTY, Entry, STALE, State, VISIBLE};
+use crate::key::KeyRef;
 use crate::locks::sync::leave_to_others;
-use headcount_base::{Replica, key_slot, prefetch};
-use smallvec::SmallVec;
+use headcount_base::{Replica, key_slot};
 
 /// The number of entries and members whose fingerprints are computed before others can lock their
 /// shard.
@@ -18,101 +25,42 @@ const AT_ONCE: usize = 1024;
 /// The highest number of members that are read for the fingerprint of one collection.
 const READ_MAX: usize = 128;
 
-/// The fingerprints of a shard's entries, by their positions in the table. They are stored outside
-/// the entries, so that they take no memory on a node without peers.
-#[derive(Debug, Default)]
-#[repr(C)]
-pub(crate) struct Fingerprints {
-    /// The bits of each position. Every merge and drain reads them, so those of a small shard are
-    /// in the shard itself.
-    bits: SmallVec<Bits, 2>,
-    /// No position in the `bits` from this index on is stale.
-    stale_end: usize,
-    values: Vec<u64>,
+/// Whether a counter at this position goes without a stored fingerprint. Those at the first 128
+/// positions of all shards take only a megabyte, so a small database keeps them and saves the time.
+/// Tests have few keys, and have to see both kinds side by side.
+#[inline]
+fn saves_memory_at(position: usize) -> bool {
+    position >= 128 || cfg!(debug_assertions) && position.is_multiple_of(2)
 }
 
-/// What is known of the fingerprints at 64 positions without reading them.
-#[derive(Clone, Copy, Debug, Default)]
-struct Bits {
-    /// The positions whose fingerprint is not 0.
-    present: u64,
-    stale: u64,
-}
-
-/// Sets or clears the bit of a position in its word.
-fn put_bit(word: &mut u64, position: usize, is_set: bool) {
-    *word = *word & !(1 << (position % 64)) | u64::from(is_set) << (position % 64);
-}
-
-impl Fingerprints {
-    /// The fingerprint of the entry at `position`; 0 if it has none.
-    pub(crate) fn get(&self, position: usize) -> u64 {
-        self.values.get(position).copied().unwrap_or(0)
+impl Shard {
+    /// The fingerprint of the entry at a position. One that is not stored is computed.
+    pub(super) fn fingerprint(&self, position: usize, me: Replica) -> u64 {
+        match self.fingerprints.get(position) {
+            Held::Stored(fingerprint) => fingerprint,
+            Held::Placeholder | Held::Derived => self.at(position).map_or(0, |it| it.derived(me)),
+        }
     }
 
-    fn is_stale(&self, position: usize) -> bool {
-        self.bits.get(position / 64).is_some_and(|bits| bits.stale >> (position % 64) & 1 != 0)
+    /// Stores the fingerprint of an entry that is about to be changed, if it is derived.
+    #[inline(never)]
+    pub(super) fn store_derived(&mut self, position: usize, me: Replica) {
+        let is_derived = |shard: &Shard| shard.fingerprints.get(position) == Held::Derived;
+        if self.at(position).is_some_and(Entry::may_be_derived) && is_derived(self) {
+            self.fingerprints.store_rescued();
+            self.fingerprints.replace(position, Held::Stored(self.fingerprint(position, me)));
+        }
     }
 
-    /// Marks a fingerprint as stale. Returns false, and does nothing, if it is 0.
+    /// As [`Shard::store_derived`], before the first increment under a shared lock.
     #[inline]
-    fn mark_stale(&mut self, position: usize) -> bool {
-        let Some(bits) = self.bits.get_mut(position / 64) else { return false };
-        let bit = bits.present & 1 << (position % 64);
-        bits.stale |= bit;
-        self.stale_end = self.stale_end.max(position / 64 + 1);
-        bit != 0
-    }
-
-    /// The last position whose fingerprint is stale.
-    fn last_stale(&mut self) -> Option<usize> {
-        let last = self.bits.iter().take(self.stale_end).rposition(|bits| bits.stale != 0);
-        self.stale_end = last.map_or(0, |last| last + 1);
-        last.map(|last| 64 * last + self.bits[last].stale.ilog2() as usize)
-    }
-
-    /// Prefetches the bits of a position.
-    #[inline]
-    pub(super) fn load(&self, position: usize) {
-        self.bits.get(position / 64).into_iter().for_each(prefetch);
-    }
-
-    /// Replaces the fingerprint of the entry at `position` and returns the previous one.
-    fn replace(&mut self, position: usize, fingerprint: u64) -> u64 {
-        if fingerprint != 0 && self.bits.len() <= position / 64 {
-            self.bits.resize(position / 64 + 1, Bits::default());
-        }
-        if let Some(bits) = self.bits.get_mut(position / 64) {
-            put_bit(&mut bits.present, position, fingerprint != 0);
-            put_bit(&mut bits.stale, position, false);
-        }
-        let (values, needed) = (&mut self.values, position + 1);
-        if fingerprint != 0 && values.len() < needed {
-            if values.capacity() < needed {
-                // These steps meet each size to which the allocator rounds up.
-                let step = (needed.next_power_of_two() / 16).max(2);
-                values.reserve_exact(needed.next_multiple_of(step) - values.len());
-            }
-            values.resize(needed, 0);
-        }
-        values.get_mut(position).map_or(0, |place| std::mem::replace(place, fingerprint))
-    }
-
-    /// Mirrors a removal from the table, which has moved the entry at `last` to `position`.
-    pub(crate) fn remove(&mut self, position: usize, last: usize) {
-        let (moved, is_stale) = (self.get(last), self.is_stale(last));
-        self.replace(last, 0);
-        self.values.truncate(last);
-        self.bits.truncate(last.div_ceil(64));
-        if position != last {
-            self.replace(position, moved);
-            if is_stale {
-                self.mark_stale(position);
-            }
-        }
-        if self.values.len() < self.values.capacity() / 4 {
-            self.values.shrink_to(self.values.len() * 2);
-            self.bits.shrink_to_fit();
+    pub(super) fn rescue_derived(&self, key: KeyRef<'_>, entry: &Entry) {
+        if entry.may_be_derived()
+            && let Some(me) = self.fingerprints.derived_as()
+            && let Some(position) = self.position(key.hash, key.name)
+            && self.fingerprints.get(position) == Held::Derived
+        {
+            self.fingerprints.rescue(position, || entry.derived(me));
         }
     }
 }
@@ -132,13 +80,16 @@ impl Keyspace {
         }
         let Some(entry) = shard.at_mut(position) else { return };
         // The fingerprint of such an entry does not depend on the time until the entry expires.
-        let is_live =
-            entry.flags.has(VISIBLE) && entry.is_compact() && entry.expires_at_ms() > now_ms;
+        let is_simple = entry.is_compact()
+            || matches!(&*entry.state, State::Whole(it) if it.key.only_string().is_some());
+        let is_live = entry.flags.has(VISIBLE) && is_simple && entry.expires_at_ms() > now_ms;
         if is_live && entry.flags.has(STALE) {
             return;
         }
         entry.flags.put(STALE, true);
-        if !(is_live && shard.fingerprints.mark_stale(position)) {
+        if is_live && entry.is_count() && saves_memory_at(position) {
+            self.hold_fingerprint(db, shard, position, Held::Placeholder);
+        } else if !(is_live && shard.fingerprints.mark_stale(position)) {
             self.refresh_fingerprint(db, shard, position, now_ms);
         }
     }
@@ -165,10 +116,16 @@ impl Keyspace {
         position: usize,
         fingerprint: u64,
     ) {
-        let before = shard.fingerprints.replace(position, fingerprint);
+        self.hold_fingerprint(db, shard, position, Held::Stored(fingerprint));
+    }
+
+    fn hold_fingerprint(&self, db: u16, shard: &mut Shard, position: usize, held: Held) {
         let Some(entry) = shard.at_mut(position) else { return };
-        entry.flags.lower(STALE);
+        entry.flags.put(STALE, held == Held::Placeholder);
+        let before = shard.fingerprints.replace(position, held).in_digests();
+        let fingerprint = held.in_digests();
         if before != fingerprint
+            && let Some(entry) = shard.at(position)
             && let Some(database) = self.database(usize::from(db))
         {
             database.digests.change(key_slot(&entry.name), before, fingerprint);
@@ -189,7 +146,7 @@ impl Keyspace {
     /// members. Returns their number.
     pub(super) fn refresh_shard(&self, lock: u32, budget: usize) -> usize {
         let mut done = 0;
-        while done < budget && self.shard(lock).read().fingerprints.stale_end > 0 {
+        while done < budget && self.shard(lock).read().fingerprints.may_have_stale() {
             let (mut shard, end) = (self.shard(lock).write(), budget.min(done + AT_ONCE));
             while done < end
                 && let Some(position) = shard.fingerprints.last_stale()
@@ -199,6 +156,10 @@ impl Keyspace {
                 done += 1 + members.map_or(0, |members| members.len().min(READ_MAX));
                 // An expired key counts until it is reclaimed, which computes its fingerprint.
                 self.refresh_fingerprint(db_of(lock), &mut shard, position, 0);
+                let entry = shard.at(position).filter(|_| saves_memory_at(position));
+                if entry.is_some_and(|it| it.is_count() && !it.flags.has(DIRTY)) {
+                    shard.fingerprints.derive(position, self.me());
+                }
             }
             leave_to_others(shard);
         }
@@ -207,10 +168,29 @@ impl Keyspace {
 }
 
 impl Entry {
+    /// False if the entry alone shows that its fingerprint is not derived.
+    #[inline]
+    fn may_be_derived(&self) -> bool {
+        !self.flags.has(STALE) && self.is_count()
+    }
+
+    /// The fingerprint of a counter. An expired one counts until it is reclaimed.
+    #[inline(never)]
+    fn derived(&self, me: Replica) -> u64 {
+        let of_key = || self.to_key(me).fingerprint(&self.name, 0);
+        let Some(count) = self.count(me).filter(|_| !self.is_past(0)) else { return of_key() };
+        count.fingerprint(&self.name)
+    }
+
     /// The fingerprint of the live state, computed without copying collections.
     fn fingerprint(&mut self, me: Replica, now_ms: u64) -> u64 {
-        if self.is_past(now_ms) {
+        if self.is_past(now_ms)
+            || matches!(*self.state, State::Deleted(_) | State::DeletedString(_))
+        {
             return 0;
+        }
+        if self.is_count() {
+            return self.derived(me);
         }
         let ends = self.deadline(me);
         if let Some(members) = self.state.members() {
@@ -224,43 +204,5 @@ impl Entry {
             Some(State::Whole(whole)) => whole.key.fingerprint(&self.name, now_ms),
             _ => self.to_key(me).fingerprint(&self.name, now_ms),
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_last_fingerprint_takes_the_place_of_a_removed_one() {
-        let mut fingerprints = Fingerprints::default();
-        assert_eq!([1, 3].map(|at| fingerprints.replace(at, at as u64 * 10)), [0, 0]);
-        assert_eq!(fingerprints.replace(1, 11), 10);
-        assert_eq!([1, 2, 3].map(|at| fingerprints.mark_stale(at)), [true, false, true]);
-        // Of five entries, the last has no fingerprint.
-        fingerprints.remove(1, 4);
-        assert_eq!([0, 1, 2, 3].map(|at| fingerprints.get(at)), [0, 0, 0, 30]);
-        fingerprints.remove(0, 3);
-        fingerprints.remove(2, 2);
-        assert_eq!([0, 1, 2].map(|at| fingerprints.get(at)), [30, 0, 0]);
-        assert_eq!(fingerprints.last_stale(), Some(0));
-    }
-
-    #[test]
-    fn the_capacity_skips_no_size_of_the_allocator() {
-        let mut fingerprints = Fingerprints::default();
-        for position in 0..2_000 {
-            fingerprints.replace(position, 1);
-            let bytes = [position + 1, fingerprints.values.capacity()].map(|len| 8 * len.max(2));
-            assert_eq!(mimalloc::good_size(bytes[0]), mimalloc::good_size(bytes[1]));
-        }
-    }
-
-    #[test]
-    fn entries_without_fingerprints_take_no_memory() {
-        let mut fingerprints = Fingerprints::default();
-        fingerprints.replace(100, 0);
-        fingerprints.remove(7, 100);
-        assert_eq!((fingerprints.values.capacity(), fingerprints.bits.spilled()), (0, false));
     }
 }

@@ -25,12 +25,14 @@ pub struct Lookahead<'k> {
     shards: &'k [CachePadded<ShardLock>],
     /// One bit for each key, modulo 64, which is set if its state needs further steps.
     is_deep: u64,
+    /// The same for lists and streams, which need two more.
+    is_deeper: u64,
 }
 
 impl<'k> Lookahead<'k> {
     pub fn new(keyspace: &'k Keyspace, db: u16, hashes: &'k [u64]) -> Lookahead<'k> {
         let shards = if cfg!(feature = "model") { &[] } else { keyspace.shards_in_use(db) };
-        Lookahead { keyspace, db, hashes, shards, is_deep: 0 }
+        Lookahead { keyspace, db, hashes, shards, is_deep: 0, is_deeper: 0 }
     }
 
     /// Precedes the merge of the key with this index. The caller holds no shard.
@@ -49,13 +51,30 @@ impl<'k> Lookahead<'k> {
         });
         self.is_deep |= u64::from(is_deep == Some(true)) << ((at + 2 * DISTANCE) % 64);
         if self.is_deep & 1 << ((at + DISTANCE) % 64) != 0 {
-            self.step(at + DISTANCE, |shard, hash| shard.probe(hash).map(Entry::load_second_step));
+            let is_deeper = self.step(at + DISTANCE, |shard, hash| {
+                shard.probe(hash).is_some_and(Entry::load_second_step)
+            });
+            self.is_deeper |= u64::from(is_deeper == Some(true)) << ((at + DISTANCE) % 64);
+        }
+        if self.is_deeper != 0 {
+            self.advance_deeper(at);
         }
         let bit = 1 << ((at + 1) % 64);
         if self.is_deep & bit != 0 && self.keyspace.recording.rules().is_some() {
             self.step(at + 1, |shard, hash| shard.probe(hash).map(|it| it.load_minute(None)));
         }
         self.is_deep &= !bit;
+    }
+
+    fn advance_deeper(&mut self, at: usize) {
+        if self.is_deeper & 1 << ((at + 2) % 64) != 0 {
+            self.step(at + 2, |shard, hash| shard.probe(hash).map(Entry::load_parts));
+        }
+        let bit = 1 << ((at + 1) % 64);
+        if self.is_deeper & bit != 0 {
+            self.step(at + 1, |shard, hash| shard.probe(hash).map(Entry::load_seen));
+        }
+        self.is_deeper &= !bit;
     }
 
     /// The shard and the hash of a key, unless it was among the first group.

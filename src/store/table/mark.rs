@@ -7,8 +7,10 @@
 
 use super::keyspace::Keyspace;
 use super::lock_number;
+use super::shard::Shard;
 use super::shard_count::{SHARDS_MAX, shard_count};
 use crate::forms::{DIRTY, Entry, GROUPED, PARTLY_DIRTY};
+use crate::key::KeyRef;
 use crate::locks::sync::{AtomicU64, Mutex, Ordering};
 use headcount_base::{Stamp, prefetch};
 use smallvec::SmallVec;
@@ -169,6 +171,16 @@ impl Keyspace {
     /// As [`Keyspace::mark`], before an increment in place. Peers get no string of the entry.
     pub(crate) fn mark_counted(&self, lock: u32, dirty: &DirtyList, hash: u64, entry: &Entry) {
         self.mark_as(DIRTY | PARTLY_DIRTY, lock, dirty, hash, entry);
+    }
+
+    /// Marks a counter if that is needed, before an increment for which the caller may hold the
+    /// shard shared.
+    #[inline]
+    pub(crate) fn mark_shared(&self, shard: &Shard, key: KeyRef<'_>, entry: &Entry) {
+        if self.is_unmarked(entry) {
+            shard.rescue_derived(key, entry);
+            self.mark_counted(self.lock_of(key), shard.dirty(), key.hash, entry);
+        }
     }
 
     fn mark_as(&self, flags: u8, lock: u32, dirty: &DirtyList, hash: u64, entry: &Entry) {

@@ -11,6 +11,7 @@ mod dropped_slots;
 mod eviction_pool;
 mod expiry;
 mod expiry_tree;
+mod fingerprint_table;
 mod fingerprints;
 mod gc_state;
 mod history;

@@ -1,6 +1,7 @@
 //! Prefetches entries before they are used, by a pipeline, a merge or a drain.
 
 use super::keyspace::Keyspace;
+use super::listed_keys::ListedKey;
 use super::pending_sums::GAUGE;
 use super::shard::{Shard, ShardUse, load_shard};
 use super::shard_count::shard_count;
@@ -63,10 +64,25 @@ impl Keyspace {
             }
             if self.history.keeps_invisible_entries() {
                 entries.iter().for_each(|entry| entry.load_parts());
+                entries.iter().for_each(|entry| entry.load_seen());
             }
             if !will_write && self.recording.rules().is_some() {
                 entries.iter().for_each(|entry| entry.load_minute(None));
             }
+        }
+    }
+
+    /// Prefetches the shards of a command's keys. Locking them in turn would wait for each miss.
+    pub(crate) fn load_shards(&self, keys: &[KeyRef<'_>], will_write: bool) {
+        let usage = if will_write { ShardUse::Write } else { ShardUse::Read };
+        keys.iter().for_each(|key| load_shard(self.shard(self.lock_of(*key)), usage));
+    }
+
+    /// Prefetches the first [`AT_ONCE`] keys of a list for garbage collection.
+    pub(crate) fn prefetch_listed(&self, keys: &[ListedKey]) {
+        for keys in keys[..keys.len().min(AT_ONCE)].chunk_by(|one, next| one.db == next.db) {
+            let hashes: SmallVec<u64, AT_ONCE> = keys.iter().map(|key| key.hash).collect();
+            self.prefetch(keys[0].db, &hashes, false);
         }
     }
 
@@ -88,7 +104,9 @@ impl Keyspace {
             held.iter().for_each(|shard| shard.sums.lock().prefetch());
         }
         for keys in keys.chunks(AT_ONCE) {
-            load_entries(keys.iter().copied()).iter().for_each(|entry| entry.load_parts());
+            let entries = load_entries(keys.iter().copied());
+            entries.iter().for_each(|entry| entry.load_parts());
+            entries.iter().for_each(|entry| entry.load_seen());
         }
         if is_recording {
             keys.clear();

@@ -127,9 +127,9 @@ impl Recording {
 
     /// Notes that RESTORE has written a key. The rules do not matter, because operators may unset
     /// them for the time of a restore.
-    pub fn note_restored_key(&self, name: &[u8], now_ms: u64) {
+    pub fn note_restored_key(&self, name: &[u8], now_ms: impl FnOnce() -> u64) {
         if name.starts_with(FEED) || Derived::Seen.source(name).is_some() {
-            self.events_restored_ms.store(now_ms, Relaxed);
+            self.events_restored_ms.store(now_ms(), Relaxed);
         }
     }
 

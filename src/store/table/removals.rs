@@ -5,10 +5,10 @@
 //! time whatever the key holds, and leaves nothing to collect.
 //!
 //! A drain takes the removals and the states of a shard together, the removals first: the states
-//! belong to keys that were created again. A small collection that loses a member keeps no
-//! tombstone either, and so stays packed. For backups, such a deletion counts as collected at once.
-//! For 10 s after a state was merged from a backup, deletions leave tombstones, or the rest of the
-//! backup would be refused.
+//! belong to keys that were created again. Most collections that lose a few members keep no
+//! tombstones either. For backups, such a deletion counts as collected at once. For 10 s after a
+//! state was merged from a backup, deletions leave tombstones, or the rest of the backup would be
+//! refused.
 
 use super::deferred_frees::Garbage;
 use super::keyspace::{Keyspace, db_of};

@@ -2,7 +2,7 @@
 
 use super::expiry::ExpirySweep;
 use super::expiry_tree::ExpiryTree;
-use super::fingerprints::Fingerprints;
+use super::fingerprint_table::{Fingerprints, Rescued};
 use super::key_counts::{KeyCounts, TallyPlace};
 use super::loan::Loan;
 use super::mark::{Dirty, DirtyList};
@@ -73,7 +73,7 @@ pub(crate) enum ShardUse {
 pub(crate) fn load_shard(shard: &ShardLock, usage: ShardUse) {
     let end = match usage {
         ShardUse::Read => offset_of!(Shard, stable_deadlines),
-        ShardUse::Merge => offset_of!(Shard, dirty) - size_of::<Vec<u64>>(),
+        ShardUse::Merge => offset_of!(Shard, dirty) - size_of::<Rescued>(),
         ShardUse::Write => offset_of!(Shard, flushed_early),
     };
     prefetch_start(shard, ShardLock::HEAD_BYTES + end);
@@ -107,6 +107,9 @@ impl Shard {
     pub(crate) fn at_to_change(&mut self, position: usize) -> Option<(&mut Entry, &DirtyList)> {
         if self.unread.is_some() {
             self.copy_unread(position);
+        }
+        if let Some(me) = self.fingerprints.derived_as() {
+            self.store_derived(position, me);
         }
         Some((self.table.at_mut(position)?, &self.dirty))
     }
@@ -272,16 +275,6 @@ impl Shard {
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Entry> {
         self.table.iter()
-    }
-
-    /// All entries with their fingerprints.
-    pub(crate) fn iter_fingerprints(&self) -> impl Iterator<Item = (&Entry, u64)> {
-        self.iter().enumerate().map(|(at, entry)| (entry, self.fingerprints.get(at)))
-    }
-
-    pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = &mut Entry> {
-        self.copy_all_unread();
-        self.table.iter_mut()
     }
 
     /// The entries that DBSIZE counts. The iteration stops at the last of them.

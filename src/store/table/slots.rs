@@ -179,9 +179,10 @@ impl<'k> Digests<'k> {
             looked_at += self.keyspace.refresh_shard(lock, usize::MAX);
             let shard = shard.read();
             looked_at += shard.len();
-            let live = shard.iter_fingerprints().filter(|(_, fingerprint)| *fingerprint != 0);
-            for (entry, fingerprint) in live {
-                if slots.contains(key_slot(&entry.name)) {
+            for (position, entry) in shard.iter().enumerate() {
+                if slots.contains(key_slot(&entry.name))
+                    && let fingerprint @ 1.. = shard.fingerprint(position, self.keyspace.me())
+                {
                     visit(&entry.name, fingerprint);
                 }
             }

@@ -11,7 +11,7 @@ use crate::remote::{
     self, ProgressMeter, RemoteError, config_value, grouped, libraries, read_moments, shown,
 };
 use crate::transfer::unreadable_values;
-use headcount_replication::Payload;
+use headcount_replication::{Payload, PayloadHead};
 use headcount_store::{ExportedValue, is_hidden};
 use keys::{Export, Ignored};
 use rdb_writer::RdbVersion;
@@ -56,7 +56,8 @@ pub fn export(options: &ExportOptions) -> Result<(), ExportError> {
     let written = read_moments(first, &options.login, |db, name, payload| {
         progress.show(export.writer.written_bytes(), || export.keys);
         if let Some(db) = u16::try_from(db).ok().filter(|db| !is_hidden(*db)) {
-            let (read_ms, state) = Payload::decode_state(payload).map_err(unreadable_values)?;
+            let (PayloadHead { read_ms, .. }, state) =
+                Payload::decode_state(payload).map_err(unreadable_values)?;
             if let Some(value) = ExportedValue::of_decoded(name, state, read_ms.get()) {
                 export.key(db, name, value);
             }

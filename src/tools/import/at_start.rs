@@ -331,8 +331,11 @@ fn empty(node: &Node) {
     }
 }
 
-/// Requests a snapshot and waits until it has been written. Returns whether that succeeded.
+/// Waits until the log has all data, or else a new snapshot. Returns whether that succeeded.
 fn save(node: &Node, disk: &Disk) -> bool {
+    if disk.is_logging() {
+        return disk.wait_until_logged(node);
+    }
     let number = disk.snapshots.request_another();
     disk.request_write();
     while node.shutdown.requested().is_none() {

@@ -5,8 +5,8 @@ use super::error::ImportError;
 use super::summary::ImportSummary;
 use crate::cli::ExistingKeys;
 use crate::remote::{
-    CommandBatch, CommandRunner, CommandWords, Pipeline, ask, ask_each, existence, is_lasting,
-    receive, shown, unexpected,
+    CommandBatch, CommandRunner, CommandWords, JoinedArguments, Pipeline, ask, ask_each, existence,
+    is_database_empty, is_lasting, receive, shown, unexpected,
 };
 use crate::transfer::KeyCommand;
 use headcount_client::Reply;
@@ -14,10 +14,7 @@ use headcount_rdb::Kind;
 use headcount_resp::KnownError;
 use smallvec::SmallVec;
 use std::mem;
-use std::ops::Range;
 
-/// Maximum number of strings that one MSET or MSETNX writes.
-const MSET_STRINGS: usize = 64;
 /// Maximum length of a key and its string that are collected for an MSET.
 const MSET_BYTES: usize = 4 * 1024;
 
@@ -69,10 +66,11 @@ pub(crate) struct KeySender<'l> {
     pub(crate) existing: ExistingKeys,
     /// Whether the commands are dropped, after asking whether their keys exist.
     pub(crate) is_check: bool,
+    /// Whether the check has to ask for the keys of the selected database.
+    may_clash: bool,
     pipeline: Pipeline<CommandRole>,
-    /// The keys and strings of the next MSET, one after the other, and the position of each.
-    strings: Vec<u8>,
-    string_positions: Vec<Range<usize>>,
+    /// The keys and strings of the next MSET.
+    strings: JoinedArguments,
     /// Whether strings are collected for an MSET. A server that has refused one gets no more.
     joins_strings: bool,
     retries: CommandBatch<Retry>,
@@ -91,9 +89,9 @@ impl<'l> KeySender<'l> {
             summary: ImportSummary::default(),
             existing: settings.existing,
             is_check: settings.is_check,
+            may_clash: settings.existing == ExistingKeys::Refuse,
             pipeline: Pipeline::default(),
-            strings: Vec::new(),
-            string_positions: Vec::new(),
+            strings: JoinedArguments::default(),
             joins_strings: !settings.is_check,
             retries: CommandBatch::default(),
             outcome: KeyOutcome::default(),
@@ -104,6 +102,19 @@ impl<'l> KeySender<'l> {
     /// Whether keys that the server has are overwritten.
     pub(crate) fn replaces(&self) -> bool {
         self.existing == ExistingKeys::Replace
+    }
+
+    /// Follows a SELECT. No key of the check can clash with one of an empty database.
+    pub(crate) fn select(&mut self) -> Result<(), ImportError> {
+        if self.is_check && self.existing == ExistingKeys::Refuse {
+            self.may_clash = !is_database_empty(self.runner)?;
+        }
+        Ok(())
+    }
+
+    /// Whether this is a check that needs no commands for keys.
+    pub(crate) fn skips_keys(&self) -> bool {
+        self.is_check && !self.may_clash
     }
 
     /// Adds commands for a collection, which are sent together. `begins` says that they are the
@@ -133,18 +144,15 @@ impl<'l> KeySender<'l> {
         string: &[u8],
         deadline_ms: Option<i64>,
     ) -> Result<(), ImportError> {
-        if self.is_check && self.existing != ExistingKeys::Refuse {
+        if self.skips_keys() {
             return Ok(());
         }
         self.make_room()?;
         if deadline_ms.is_none() && self.joins_strings && key.len() + string.len() <= MSET_BYTES {
-            for word in [key, string] {
-                self.string_positions.push(self.strings.len()..self.strings.len() + word.len());
-                self.strings.extend_from_slice(word);
-            }
-            if self.string_positions.len() >= 2 * MSET_STRINGS {
+            if !self.strings.has_room(key.len() + string.len()) {
                 self.end_mset();
             }
+            self.strings.push(&[key, string]);
             return Ok(());
         }
         let mut digits = itoa::Buffer::new();
@@ -189,13 +197,8 @@ impl<'l> KeySender<'l> {
 
     /// Adds the command for the collected strings, which must not come between those of one key.
     fn end_mset(&mut self) {
-        if !self.string_positions.is_empty() {
-            let name = if self.replaces() { &b"MSET"[..] } else { b"MSETNX" };
-            let args = self.string_positions.drain(..).map(|at| &self.strings[at]);
-            let words: Vec<_> = [name].into_iter().chain(args).collect();
-            self.pipeline.filling.push(STRING, &words);
-            self.strings.clear();
-        }
+        let name = if self.replaces() { &b"MSET"[..] } else { b"MSETNX" };
+        self.strings.move_to(&mut self.pipeline.filling, STRING, name);
     }
 
     fn make_room(&mut self) -> Result<(), ImportError> {
@@ -339,7 +342,7 @@ impl<'l> KeySender<'l> {
     /// replace.
     fn count_existing(&mut self) -> Result<(), ImportError> {
         let batch = self.pipeline.filling.take();
-        if self.existing != ExistingKeys::Refuse {
+        if self.skips_keys() {
             return Ok(());
         }
         let firsts = || batch.iter().filter(|(role, _)| role.is_first);

@@ -49,6 +49,7 @@ impl KeyWriter<'_> {
     pub(crate) fn select(&mut self, database: u64) -> Result<bool, ImportError> {
         let database = self.map.database(database);
         let reply = self.sender.call(&[b"SELECT", database.to_string().as_bytes()])?;
+        self.sender.select()?;
         Ok(!matches!(reply, Reply::Error(_)))
     }
 
@@ -62,6 +63,7 @@ impl KeyWriter<'_> {
             return self.sender.add_string(&self.map.name(&key.name), string, key.deadline_ms);
         }
         // The check asks only whether the key exists, for which one element suffices.
+        self.is_begun |= self.sender.skips_keys();
         if self.sender.is_check && (self.is_begun || !self.encoder.is_empty()) {
             return Ok(());
         }

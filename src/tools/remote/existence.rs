@@ -3,8 +3,9 @@
 //! Usually all of them exist or none does, which one EXISTS tells for a whole chunk of keys. Each
 //! key is asked for by itself only if its chunk has another count, or is refused.
 
-use super::{CommandBatch, CommandRunner, RemoteError, ask_each, receive};
+use super::{CommandBatch, CommandRunner, RemoteError, ask, ask_each, config_value, info, receive};
 use headcount_client::Reply;
+use headcount_resp::info_text::numbered;
 
 /// Maximum number of keys in one EXISTS. The server locks all of them at once.
 const CHUNK_KEYS: usize = 128;
@@ -38,11 +39,27 @@ pub(crate) fn existence(
     Ok(replies)
 }
 
+/// Whether the selected database is known to have no keys. DBSIZE alone does not tell, because it
+/// may leave out linearizable keys and those of other groups.
+pub(crate) fn is_database_empty(runner: &mut dyn CommandRunner) -> Result<bool, RemoteError> {
+    Ok(ask(runner, &[b"DBSIZE"])? == Reply::Integer(0)
+        && config_value(runner, "linearizable-prefix")?.is_some_and(|it| it.is_empty())
+        && info(runner, "replication")?.is_some_and(|it| numbered(&it, "group").count() <= 1))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::remote::call;
     use headcount_command::LocalClient;
+
+    #[test]
+    fn a_database_is_empty_until_it_has_a_key() {
+        let mut server = LocalClient::scratch();
+        assert!(is_database_empty(&mut server).expect("replies"));
+        call(&mut server, &[b"SET", b"key", b"value"]).expect("a reply");
+        assert!(!is_database_empty(&mut server).expect("replies"));
+    }
 
     #[test]
     fn each_key_gets_its_own_reply_whatever_the_others_of_its_chunk_are() {

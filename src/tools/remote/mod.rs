@@ -18,11 +18,13 @@ pub(crate) use command_runner::{CommandRunner, ask, call, call_for_text, config_
 pub use connect::ping;
 pub(crate) use connect::{connect, connect_for_info, connect_redis};
 pub use error::RemoteError;
-pub(crate) use existence::existence;
+pub(crate) use existence::{existence, is_database_empty};
 pub(crate) use headcount_node::health::text::grouped;
 pub(crate) use health::{check_release, overview};
 pub(crate) use moments::{MOMENT_PAUSE, MOMENT_TIMEOUT, read_moment, read_moments};
-pub(crate) use pipeline::{CommandBatch, CommandWords, Pipeline, ask_each, receive};
+pub(crate) use pipeline::{
+    CommandBatch, CommandWords, JoinedArguments, Pipeline, ask_each, receive,
+};
 pub(crate) use progress::{ProgressMeter, bar};
 pub(crate) use scan::{
     KeyPage, Pages, bulk_strings, databases, libraries, scan_all, select, unexpected,

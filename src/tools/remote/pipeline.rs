@@ -11,6 +11,11 @@ use std::ops::Range;
 const FULL_COMMANDS: usize = 1_536;
 const FULL_BYTES: usize = 256 * 1024;
 
+/// Maximum number of keys in one command, all of which the server locks at once. `JOINED_BYTES` is
+/// the maximum length of their arguments.
+const JOINED_KEYS: usize = 64;
+const JOINED_BYTES: usize = 64 * 1024;
+
 /// Encoded commands. Each has a tag, which tells the caller what the command's reply means.
 pub(crate) struct CommandBatch<T> {
     bytes: Vec<u8>,
@@ -83,6 +88,39 @@ impl<T> CommandBatch<T> {
     pub(crate) fn run(&self, runner: &mut dyn CommandRunner) -> Result<Vec<Reply>, RemoteError> {
         self.send(runner)?;
         self.commands.iter().map(|_| receive(runner)).collect()
+    }
+}
+
+/// The arguments of a command for many keys, which are collected key by key.
+#[derive(Default)]
+pub(crate) struct JoinedArguments {
+    bytes: Vec<u8>,
+    positions: Vec<Range<usize>>,
+    keys: usize,
+}
+
+impl JoinedArguments {
+    /// Adds the arguments for a key.
+    pub(crate) fn push(&mut self, arguments: &[&[u8]]) {
+        for argument in arguments {
+            self.positions.push(self.bytes.len()..self.bytes.len() + argument.len());
+            self.bytes.extend_from_slice(argument);
+        }
+        self.keys += 1;
+    }
+
+    /// Whether the command may get a further key, whose arguments have this length.
+    pub(crate) fn has_room(&self, bytes: usize) -> bool {
+        self.keys < JOINED_KEYS && self.bytes.len() + bytes <= JOINED_BYTES
+    }
+
+    /// Moves the arguments to a batch, as a command with this name, unless there are none.
+    pub(crate) fn move_to<T>(&mut self, batch: &mut CommandBatch<T>, tag: T, name: &[u8]) {
+        if mem::take(&mut self.keys) > 0 {
+            let arguments = self.positions.drain(..).map(|at| &self.bytes[at]);
+            batch.push(tag, &Vec::from_iter([name].into_iter().chain(arguments)));
+            self.bytes.clear();
+        }
     }
 }
 

@@ -1,6 +1,7 @@
 //! `headcount restore`: writes the keys of a backup to a running server.
 
 mod groups;
+mod key_batch;
 mod libraries;
 mod linearizable;
 mod receipts;
@@ -13,9 +14,7 @@ use std::time::{Duration, Instant};
 use crate::backup::BackupError;
 use crate::backup::{BackupInput, BackupKey, BackupReader, Gap, Section, describe_origin};
 use crate::cli::RestoreOptions;
-use crate::remote::{
-    self, CommandBatch, ProgressMeter, ask, existence, is_lasting, longest_argument, receive,
-};
+use crate::remote::{self, ProgressMeter, ask, is_lasting, longest_argument};
 use groups::TargetGroups;
 use headcount_base::derived_key::Derived;
 use headcount_client::{Client, Reply};
@@ -23,6 +22,7 @@ use headcount_crdt::Tombstones;
 use headcount_node::clock::unix_ms;
 use headcount_replication::Payload;
 use headcount_resp::{ErrorCode, KnownError};
+use key_batch::{KeyBatch, KeyResult, LOST, MERGE, RestoredKey, SentKeys};
 use linearizable::LinearizableRestore;
 use receipts::Receipts;
 use summary::{DELETED, RestoreSummary};
@@ -72,9 +72,9 @@ pub fn restore(options: &RestoreOptions) -> Result<(), BackupError> {
         groups,
         argument_bytes_max,
         database: None,
-        filling: CommandBatch::default(),
+        filling: KeyBatch::default(),
         in_flight: None,
-        retries: CommandBatch::default(),
+        retries: Vec::new(),
         retrying_since: None,
         summary: RestoreSummary::new(options.new),
         section: Section::Keys,
@@ -140,10 +140,9 @@ struct Restore {
     argument_bytes_max: usize,
     /// The selected database, and whether the server has it.
     database: Option<(u64, bool)>,
-    filling: RestoreBatch,
-    in_flight: Option<SentBatch>,
-    /// The keys that have to be sent again.
-    retries: RestoreBatch,
+    filling: KeyBatch,
+    in_flight: Option<SentKeys>,
+    retries: Vec<Retry>,
     /// When the retries began that have not succeeded yet.
     retrying_since: Option<Instant>,
     summary: RestoreSummary,
@@ -154,7 +153,7 @@ struct Restore {
     linearizable: LinearizableRestore,
 }
 
-/// A record of tokens, a function library, or a linearizable key.
+/// A key, a record of tokens, or a function library.
 struct Entry {
     name: Vec<u8>,
     payload: Vec<u8>,
@@ -168,21 +167,11 @@ fn explain(error: &[u8]) -> String {
     }
 }
 
-/// Two commands for each key: RESTORE and EXISTS. Merging a key that was deleted succeeds without
-/// bringing the key back, which EXISTS tells. It follows at once, before a client consumes the key.
-/// The tag of RESTORE is the error because of which it is sent again.
-type RestoreBatch = CommandBatch<Vec<u8>>;
-
-/// A batch whose replies are outstanding.
-struct SentBatch {
-    batch: RestoreBatch,
-    /// The reply of EXISTS for each key before the batch.
-    before: Vec<Reply>,
-}
-
-fn push_key(batch: &mut RestoreBatch, restore: &[&[u8]], error: Vec<u8>) {
-    batch.push(error, restore);
-    batch.push(Vec::new(), &[b"EXISTS", restore[1]]);
+/// A key that has to be sent again because of an error.
+struct Retry {
+    key: Entry,
+    mode: Vec<u8>,
+    error: Vec<u8>,
 }
 
 impl Restore {
@@ -271,10 +260,9 @@ impl Restore {
             self.summary.refuse(key.name, TOO_LONG);
         } else if self.is_new {
             self.replace(key);
-        } else if self.is_lost {
-            self.add(&[b"RESTORE", key.name, b"0", key.payload, b"MERGE", b"LOST"]);
         } else {
-            self.add(&[b"RESTORE", key.name, b"0", key.payload, b"MERGE"]);
+            let mode = if self.is_lost { LOST } else { MERGE };
+            self.filling.push(RestoredKey { name: key.name, mode, payload: key.payload });
         }
         if self.filling.is_full() { self.send_filled() } else { Ok(()) }
     }
@@ -292,19 +280,9 @@ impl Restore {
             self.summary.expired += 1;
             return;
         }
-        let expires_at_ms = expires_at_ms.unwrap_or(0).to_string();
-        self.add(&[
-            b"RESTORE",
-            key.name,
-            expires_at_ms.as_bytes(),
-            key.payload,
-            b"REPLACE",
-            b"ABSTTL",
-        ]);
-    }
-
-    fn add(&mut self, restore: &[&[u8]]) {
-        push_key(&mut self.filling, restore, Vec::new());
+        let mut digits = itoa::Buffer::new();
+        let mode = digits.format(expires_at_ms.unwrap_or(0)).as_bytes();
+        self.filling.push(RestoredKey { name: key.name, mode, payload: key.payload });
     }
 
     fn select(&mut self, db: u64) -> Result<bool, BackupError> {
@@ -329,55 +307,59 @@ impl Restore {
     /// Completes the previous batch, and sends the current one.
     fn send_filled(&mut self) -> Result<(), BackupError> {
         self.settle()?;
-        let batch = self.filling.take();
-        self.send(batch)
-    }
-
-    /// Sends a batch. No reply may be outstanding.
-    fn send(&mut self, batch: RestoreBatch) -> Result<(), BackupError> {
-        let names: Vec<&[u8]> = batch.iter().step_by(2).map(|(_, restore)| restore.at(1)).collect();
-        let before = existence(&mut self.client, &names)?;
-        batch.send(&mut self.client)?;
-        self.in_flight = Some(SentBatch { batch, before });
+        self.in_flight = Some(self.filling.send(&mut self.client)?);
         Ok(())
     }
 
     /// Reads all outstanding replies, and retries keys until they succeed or the time is up.
     fn settle(&mut self) -> Result<(), BackupError> {
-        self.read_replies()?;
+        if let Some(sent) = self.in_flight.take() {
+            self.read_replies(&sent)?;
+        }
         while !self.retries.is_empty() {
-            let batch = std::mem::take(&mut self.retries);
+            let retries = std::mem::take(&mut self.retries);
             if self.retrying_since.get_or_insert_with(Instant::now).elapsed() >= RETRY_TIMEOUT {
-                let mut keys = batch.iter().step_by(2);
-                return keys.try_for_each(|(error, restore)| self.refuse(restore.at(1), error));
+                return retries.iter().try_for_each(|it| self.refuse(&it.key.name, &it.error));
             }
             std::thread::sleep(RETRY_PAUSE);
-            self.send(batch)?;
-            self.read_replies()?;
+            let keys =
+                retries.iter().map(|Retry { key: Entry { name, payload }, mode, .. }| {
+                    RestoredKey { name, mode, payload }
+                });
+            self.send_again(keys.collect(), self.filling.lacks_load)?;
             self.retrying_since.take_if(|_| self.retries.is_empty());
         }
         Ok(())
     }
 
-    fn read_replies(&mut self) -> Result<(), BackupError> {
-        let Some(SentBatch { batch, before }) = self.in_flight.take() else { return Ok(()) };
-        for ((_, restore), before) in batch.iter().step_by(2).zip(before) {
-            let (name, payload) = (restore.at(1), restore.at(3));
-            match (receive(&mut self.client)?, receive(&mut self.client)?) {
-                (Reply::Error(text), _) if self.is_temporary(&text) => {
-                    push_key(&mut self.retries, &restore.all(), text);
+    /// Sends keys and reads their replies. No other reply may be outstanding.
+    fn send_again(&mut self, keys: Vec<RestoredKey<'_>>, singly: bool) -> Result<(), BackupError> {
+        let mut batch = KeyBatch::default();
+        batch.lacks_load = singly;
+        keys.into_iter().for_each(|key| batch.push(key));
+        let sent = batch.send(&mut self.client)?;
+        self.read_replies(&sent)
+    }
+
+    fn read_replies(&mut self, sent: &SentKeys) -> Result<(), BackupError> {
+        let mut results = sent.read(&mut self.client)?;
+        // A refusal may end the restore, whose summary has to count the other keys of the batch.
+        results.of_keys.sort_by_key(|(_, result)| matches!(result, KeyResult::Refused(_)));
+        self.filling.lacks_load |= results.lacks_load;
+        for (RestoredKey { name, mode, payload }, result) in results.of_keys {
+            match result {
+                KeyResult::Added => self.summary.added += 1,
+                KeyResult::Changed => self.summary.changed += 1,
+                KeyResult::Missing if has_expired(payload) => self.summary.expired += 1,
+                KeyResult::Missing => self.note_deleted(name),
+                KeyResult::Refused(error) if self.is_temporary(&error) => {
+                    let key = Entry { name: name.to_vec(), payload: payload.to_vec() };
+                    self.retries.push(Retry { key, mode: mode.to_vec(), error });
                 }
-                (Reply::Error(text), _) | (_, Reply::Error(text)) if is_lasting(&text) => {
-                    self.refuse(name, &text)?
-                }
-                (Reply::Error(text), _) => self.refuse(name, &text)?,
-                (_, Reply::Integer(0)) if has_expired(payload) => self.summary.expired += 1,
-                (_, Reply::Integer(0)) => self.note_deleted(name),
-                _ if before == Reply::Integer(0) => self.summary.added += 1,
-                _ => self.summary.changed += 1,
+                KeyResult::Refused(error) => self.refuse(name, &error)?,
             }
         }
-        Ok(())
+        if results.unloaded.is_empty() { Ok(()) } else { self.send_again(results.unloaded, true) }
     }
 
     /// Counts a key that was deleted since the backup. The server deletes an outbox by itself once

@@ -31,3 +31,20 @@ fn wait_counts_who_has_confirmed_and_no_others() {
         assert_eq!(ask::<i64>(&mut client, "WAIT 2 0"), 2, "{way:?}: they are back");
     }
 }
+
+#[test]
+fn replies_around_wait_keep_their_order_and_do_not_wait_for_absent_peers() {
+    let cluster = Cluster::start(3);
+    let mut client = cluster.connect(0);
+    let mut pipeline = redis::pipe();
+    for _ in 0..3 {
+        pipeline.incr("views", 10).cmd("WAIT").arg(2).arg(0);
+    }
+    let replies: Vec<i64> = pipeline.get("views").query(&mut client).expect("replies");
+    assert_eq!(replies, [10, 2, 20, 2, 30, 2, 30]);
+
+    // There is no third peer, so this WAIT never ends.
+    let endless = redis::pipe().incr("views", 10).cmd("WAIT").arg(3).arg(0).get_packed_pipeline();
+    client.send_packed_command(&endless).expect("a connection");
+    assert_eq!(client.recv_response().expect("a reply"), redis::Value::Int(40));
+}

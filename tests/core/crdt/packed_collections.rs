@@ -46,7 +46,7 @@ fn ops() -> impl Strategy<Value = Vec<(u64, Op)>> {
 }
 
 /// A value, and the changes that commands make to it.
-trait Edited: Value {
+pub(super) trait Edited: Value {
     fn edit(&mut self, tag: Tag, by: i8);
 
     /// Makes the edit by [`Compact::count`]; returns false if that is not possible.

@@ -144,6 +144,40 @@ fn a_write_that_is_awaited_is_confirmed_without_a_tick() {
     assert_eq!((progress.confirmed_by(drain, Copies::Nodes), progress.received_by(drain)), (1, 1));
 }
 
+#[test]
+fn writes_that_are_awaited_during_a_request_share_the_next_batch() {
+    let mut mesh = three_nodes();
+    mesh.run_on_demand(BEGUN_MS..4_100);
+    let [writer, peer, third] = &mut mesh.nodes[..] else { panic!("three nodes") };
+    let ways = Vec::from_iter(writer.engine.peers.outgoing_ids());
+    let (_, back) = peer.engine.peers.outgoing_ids().next().expect("a peer");
+    let progress = writer.engine.handles().progress;
+    let count_and_wait = |writer: &mut Node| {
+        writer.count(b"views", 4_100);
+        progress.note_awaited();
+        writer.engine.exchange_acks(&writer.keyspace, at(4_100))
+    };
+    assert!(count_and_wait(writer));
+    hand_over(writer, peer, ways[0].1, 4_100);
+    hand_over(writer, third, ways[1].1, 4_100);
+    let first = writer.engine.logs.last_batch();
+    assert!(!count_and_wait(writer) && !count_and_wait(writer));
+    assert!(writer.is_due(4_105), "no peer may hold the writes up for long");
+
+    assert!(peer.engine.exchange_acks(&peer.keyspace, at(4_100)));
+    hand_over(peer, writer, back, 4_100);
+    assert!(writer.engine.exchange_acks(&writer.keyspace, at(4_100)));
+    assert_eq!(writer.engine.logs.last_batch(), first + 1);
+    assert_eq!([0, 1].map(|way| writer.engine.peers.defer_frames(ways[way].0)), [false, true]);
+
+    hand_over(writer, peer, ways[0].1, 4_100);
+    assert!(!count_and_wait(writer));
+    let drain = progress.ticket();
+    writer.tick(4_105);
+    mesh.run_on_demand(4_105..4_107);
+    assert_eq!(progress.confirmed_by(drain, Copies::Nodes), 2);
+}
+
 /// Nobody has the first batch of a removed node, and one member has the second.
 #[test]
 fn a_gap_that_nobody_can_fill_does_not_hold_up_tombstones() {

@@ -131,7 +131,7 @@ impl World {
         let history =
             self.open(node).history().read(counter(), &self.config.recording).expect("a lock");
         let mut sum = Decimal::default();
-        history.sums.at(Resolution::Minute).values().for_each(|minute| sum += minute);
+        history.sums.at(Resolution::Minute).iter().for_each(|(_, minute)| sum += minute);
         [history.value.unwrap_or_default(), sum]
     }
 }

@@ -100,24 +100,14 @@ fn the_log_gets_what_is_shorter_of_a_removal_and_the_rest() {
     };
     // Drains the keyspace and replays what the log gets; returns its length.
     let drain = || {
-        let (mut log, mut deltas) = (Encoder::new(Stamp::at_ms(NOW_MS)), 0);
-        keyspace.drain_deltas(&mut |_, _, delta| {
-            log.delta(delta);
-            deltas += 1;
-        });
-        let log = log.finish();
-        let mut decoder = Decoder::new(&log).expect("a batch");
-        for _ in 0..deltas {
-            let delta = decoder.delta().expect("a delta");
-            assert!(!replayed.loader().load(&[LoadedState { key, delta }], NOW_MS));
-        }
+        let logged = replay(&keyspace, &replayed, key);
         let texts = |of: &Keyspace| {
             let keys = of.open(key, Mode::Shared, NOW_MS);
             let list = keys.list(key).expect("a list");
             list.map(|list| list.iter().map(<[u8]>::to_vec).collect::<Vec<_>>())
         };
         assert_eq!(texts(&replayed), texts(&keyspace));
-        log.len()
+        logged
     };
     edit(&|list| (0..100u8).for_each(|at| list.push(End::Right, &[at; 10])));
     let whole = drain();
@@ -145,20 +135,7 @@ fn a_string_replaces_a_large_set_whatever_its_size() {
     let [keyspace, replayed] = [0, 1].map(|_| Keyspace::new(1, me, ChangeHistory::Logged, NOW_MS));
     keyspace.note_unshared();
     let key = KeyRef::new(0, b"key");
-    let drain = || {
-        let (mut log, mut deltas) = (Encoder::new(Stamp::at_ms(NOW_MS)), 0);
-        keyspace.drain_deltas(&mut |_, _, delta| {
-            log.delta(delta);
-            deltas += 1;
-        });
-        let log = log.finish();
-        let mut decoder = Decoder::new(&log).expect("a batch");
-        for _ in 0..deltas {
-            let delta = decoder.delta().expect("a delta");
-            assert!(!replayed.loader().load(&[LoadedState { key, delta }], NOW_MS));
-        }
-        log.len()
-    };
+    let drain = || replay(&keyspace, &replayed, key);
     let expires_at_ms = NOW_MS + 5_000;
     for (deadline, left) in [
         (Deadline::Keep, Some(expires_at_ms)),
@@ -186,4 +163,43 @@ fn a_string_replaces_a_large_set_whatever_its_size() {
         }
     }
     assert_eq!(keyspace.collector().tombstones_waiting(), 0);
+}
+
+#[test]
+fn a_large_set_without_peers_keeps_tombstones_only_of_many_members_at_once() {
+    let me = Replica { node: 1, epoch: 1 };
+    let [keyspace, replayed] = [0, 1].map(|_| Keyspace::new(1, me, ChangeHistory::Logged, NOW_MS));
+    keyspace.note_unshared();
+    let key = KeyRef::new(0, b"key");
+    // Each step removes members, and then adds some, which may be the same.
+    for (removed, added) in [(0..0, 0..2_000u32), (0..9, 5..7), (5..6, 0..1), (9..999, 50..99)] {
+        let is_many = removed.len() > 100;
+        let mut keys = keyspace.open(key, Mode::Exclusive, NOW_MS);
+        keys.edit_set(key, Missing::Create, |set| {
+            removed.for_each(|at| assert!(set.remove(&u32::to_le_bytes(at))));
+            added.for_each(|at| _ = set.insert(&at.to_le_bytes(), MemberDeadline::Keep));
+        })
+        .expect("a set");
+        drop(keys);
+        replay(&keyspace, &replayed, key);
+        let [state, again] = [&keyspace, &replayed].map(|it| it.states().get(0, b"key"));
+        assert_eq!(state.as_ref().map(|it| it.has_member_tombstones()), Some(is_many));
+        assert_eq!(state, again);
+    }
+}
+
+/// Drains a keyspace, and loads what its log gets into another one. Returns the length of that.
+fn replay(keyspace: &Keyspace, replayed: &Keyspace, key: KeyRef<'_>) -> usize {
+    let (mut log, mut deltas) = (Encoder::new(Stamp::at_ms(NOW_MS)), 0);
+    keyspace.drain_deltas(&mut |_, _, delta| {
+        log.delta(delta);
+        deltas += 1;
+    });
+    let log = log.finish();
+    let mut decoder = Decoder::new(&log).expect("a batch");
+    for _ in 0..deltas {
+        let delta = decoder.delta().expect("a delta");
+        assert!(!replayed.loader().load(&[LoadedState { key, delta }], NOW_MS));
+    }
+    log.len()
 }

@@ -83,25 +83,31 @@ fn a_string_of_up_to_16_bytes_without_a_deadline_takes_16_bytes() {
 }
 
 #[test]
-fn a_counter_that_three_nodes_increment_takes_32_bytes_on_the_heap() {
+fn a_counter_that_three_nodes_increment_takes_16_or_32_bytes_on_the_heap() {
     let mut mesh = Mesh::new();
     for node in 0..3 {
         assert!(open(&mesh, node).add(key(), 5_000).is_ok());
         mesh.spread();
         mesh.now_ms += 3_600_000;
     }
-    assert_eq!(heap_bytes(&mut mesh), [32; 3]);
-    for (node, sum) in [(0, 15_001), (1, 15_002), (2, 15_003)] {
-        let mut keys = mesh.nodes[node].open(key(), Mode::Shared, mesh.now_ms);
-        assert_eq!(keys.add(key(), 1), Ok(sum), "an increment needs no exclusive lock");
-        drop(keys);
-        assert_eq!(heap_bytes(&mut mesh), [32; 3]);
-    }
+    let add_shared = |mesh: &mut Mesh, before: i64, bytes: usize| {
+        for (node, sum) in [(0, before + 1), (1, before + 2), (2, before + 3)] {
+            assert_eq!(heap_bytes(mesh), [bytes; 3]);
+            let mut keys = mesh.nodes[node].open(key(), Mode::Shared, mesh.now_ms);
+            assert_eq!(keys.add(key(), 1), Ok(sum), "an increment needs no exclusive lock");
+        }
+        assert_eq!(heap_bytes(mesh), [bytes; 3]);
+    };
+    add_shared(&mut mesh, 15_000, 16);
+    assert_eq!(open(&mesh, 0).add(key(), 50_529), Ok(65_532));
+    add_shared(&mut mesh, 65_532, 16);
+    assert_eq!(open(&mesh, 2).add(key(), 1), Ok(65_536));
+    add_shared(&mut mesh, 65_536, 32);
     // A node that decrements needs a second atomic sum.
-    assert_eq!(open(&mesh, 1).add(key(), -3), Ok(15_000));
+    assert_eq!(open(&mesh, 1).add(key(), -3), Ok(65_536));
     assert_eq!(heap_bytes(&mut mesh), [32, 48, 32]);
     let mut keys = mesh.nodes[1].open(key(), Mode::Shared, mesh.now_ms);
-    assert_eq!(keys.add(key(), -1), Ok(14_999));
+    assert_eq!(keys.add(key(), -1), Ok(65_535));
 }
 
 #[test]
@@ -129,12 +135,17 @@ fn the_deadline_of_a_counter_needs_no_box_of_its_own() {
     for (node, sum) in [(1, b"3"), (2, b"4"), (1, b"5")] {
         assert!(open(&mesh, node).add(key(), 1).is_ok());
         assert!(open(&mesh, node).set_deadline(key(), Some(at_ms + node as u64)));
-        check(&mut mesh, 40, sum, Some(at_ms + node as u64));
+        check(&mut mesh, 24, sum, Some(at_ms + node as u64));
     }
     assert_eq!(mesh.nodes[2].open(key(), Mode::Shared, mesh.now_ms).add(key(), 1), Ok(6));
-    check(&mut mesh, 40, b"6", Some(at_ms + 1));
+    check(&mut mesh, 24, b"6", Some(at_ms + 1));
     assert!(open(&mesh, 2).set_deadline(key(), None));
-    check(&mut mesh, 64, b"6", None);
+    check(&mut mesh, 48, b"6", None);
+    assert!(open(&mesh, 2).set_deadline(key(), Some(at_ms)));
+    assert_eq!(open(&mesh, 0).add(key(), 100_000), Ok(100_006));
+    check(&mut mesh, 40, b"100006", Some(at_ms));
+    assert!(open(&mesh, 2).set_deadline(key(), None));
+    check(&mut mesh, 64, b"100006", None);
 }
 
 /// Returns what MEMORY USAGE reports after some writes of a node with a log and without peers.

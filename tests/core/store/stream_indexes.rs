@@ -212,14 +212,14 @@ fn check(stream: &Stream) {
     assert_eq!(stream.group_count(), groups.len());
     groups.iter().for_each(|group| check_group(stream, group));
     for id in stream.ids().flat_map(|id| [id, EntryId { seq: 1, ..id }]) {
-        let writer = stream.series().find(id).map(|entry| entry.tag().replica);
+        let writer = stream.entries().find(id).map(|entry| entry.tag().replica);
         let is_needed = groups.iter().any(|group| {
             let delivered = &group.progress.delivered;
             let upto = writer.map_or(delivered.last(), |writer| delivered.upto(writer));
             upto < id || group.pending_entry(id).is_some()
         });
         assert_eq!(stream.is_needed(id), is_needed);
-        assert_eq!(stream.series().count_after(id), stream.ids().filter(|it| *it > id).count());
+        assert_eq!(stream.entries().count_after(id), stream.ids().filter(|it| *it > id).count());
     }
     let index = stream.index().tokens();
     for producer in NAMES {

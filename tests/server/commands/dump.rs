@@ -5,6 +5,7 @@ use crate::support::{Server, print};
 use headcount_client::{Client, Reply};
 use headcount_needs::needs;
 use headcount_rdb::{Element, Kind, state_in, write_payload};
+use headcount_replication::Payload;
 
 fn call<A: AsRef<[u8]>>(client: &mut Client, command: &[A]) -> Reply {
     client.call(command).expect("a reply")
@@ -84,6 +85,38 @@ fn what_is_dumped_and_restored_is_what_it_was() {
     let ours = session(&Server::headcount(&[]));
     let kept = session(&Server::headcount(&["--appendonly", "yes"]));
     assert_eq!(ours, kept, "where deletions are remembered");
+}
+
+/// A transaction dumps a copy of the state, while DUMP alone encodes a small key in place.
+#[test]
+fn a_small_key_has_the_same_state_in_a_transaction() {
+    let state = |payload: &[u8]| {
+        Payload::decode(&state_in(payload).expect("a state")).expect("a payload").state
+    };
+    for appendonly in ["no", "yes"] {
+        let server = Server::headcount(&["--appendonly", appendonly]);
+        let client = &mut server.connect();
+        crate::support::eventually("it has loaded", || shown(client, "PING") == "PONG");
+        for (key, command) in [
+            ("text", "SET text hello EX 900"),
+            ("count", "INCRBY count 41"),
+            ("set", "SADDEX set 900 a b c"),
+            ("set", "SREM set b"),
+            ("hash", "HSET hash a 1 b x"),
+            ("hash", "HINCRBY hash a 2"),
+            ("sorted", "ZADD sorted 2 a 1 b"),
+            ("list", "RPUSH list a b"),
+            ("stream", "XADD stream * a 1"),
+        ] {
+            shown(client, command);
+            let alone = dump(client, key);
+            shown(client, "MULTI");
+            call(client, &["DUMP", key]);
+            let Reply::Array(replies) = call(client, &["EXEC"]) else { panic!("an array") };
+            let [Reply::Bulk(held)] = &replies[..] else { panic!("{replies:?}") };
+            assert_eq!(state(&alone), state(held), "{command}");
+        }
+    }
 }
 
 #[needs("redis-server")]

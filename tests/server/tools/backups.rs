@@ -3,6 +3,7 @@
 mod clock;
 mod moment;
 mod repeated;
+mod results;
 mod shared_folder;
 mod tokens;
 mod unseen;

@@ -11,10 +11,13 @@ fn covers_cluster(call: &Call<'_, '_>) -> bool {
     call.node.single_server.is_on() && call.session.can_repeat() && !call.session.modes.read_only
 }
 
-/// The clients that this node contributes. One whose commands it only executes is left to its own
-/// node.
-pub(super) fn clients(call: &Call<'_, '_>) -> Vec<Arc<ClientHandle>> {
-    let mut clients = call.node.clients.all();
+/// The clients that this node contributes, or only the one with this `id`. One whose commands it
+/// only executes is left to its own node.
+pub(super) fn clients(call: &Call<'_, '_>, id: Option<u64>) -> Vec<Arc<ClientHandle>> {
+    let mut clients = match id {
+        Some(id) => Vec::from_iter(call.node.clients.get(id)),
+        None => call.node.clients.all(),
+    };
     clients.retain(|client| !(covers_cluster(call) && client.has(flag::FORWARDED)));
     clients
 }

@@ -72,7 +72,7 @@ fn kill(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     filters.id = filters.id.map(|id| all_nodes::local_id(call, id));
     let (own_id, now_ms) = (call.session.client.id, clock::unix_ms());
     let mut killed = 0;
-    for client in all_nodes::clients(call) {
+    for client in all_nodes::clients(call, filters.id) {
         if !filters.pass(&client, own_id, now_ms) {
             continue;
         }

@@ -44,9 +44,9 @@ enum ClientSelection {
 fn list(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let find = |id| call.node.clients.get(all_nodes::local_id(call, id));
     let listed = match parse(call.args)? {
-        ClientSelection::All => all_nodes::clients(call),
+        ClientSelection::All => all_nodes::clients(call, None),
         ClientSelection::Class(class) => {
-            let mut of_class = all_nodes::clients(call);
+            let mut of_class = all_nodes::clients(call, None);
             of_class.retain(|client| Class::of(client) == class);
             of_class
         }

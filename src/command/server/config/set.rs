@@ -102,8 +102,11 @@ fn put_into_effect(
     new: &mut Config,
     pairs: &[(&[u8], &[u8])],
 ) -> Result<(), SetError> {
-    let max_possible_clients = node.max_possible_clients(new);
-    if new.maxclients > old.maxclients.max(max_possible_clients) {
+    // Finding the highest possible number reads files of the system, so only an increase does that.
+    if new.maxclients > old.maxclients
+        && let max_possible_clients = node.max_possible_clients(new)
+        && new.maxclients > max_possible_clients
+    {
         let reason = format!(
             "The operating system is not able to handle the specified number of clients, try with {max_possible_clients}"
         );

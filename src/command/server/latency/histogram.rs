@@ -21,10 +21,11 @@ pub(crate) const HISTOGRAM: Command = Command {
 };
 
 fn histogram(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
-    let commands = call.node.stats.commands();
-    let measured: Vec<(&CommandEntry, &CommandTotals)> = wanted(call.args.from(2))
+    let entries = wanted(call.args.from(2));
+    let commands = call.node.stats.some_commands(entries.iter().map(|entry| entry.index));
+    let measured: Vec<(&CommandEntry, &CommandTotals)> = entries
         .into_iter()
-        .filter_map(|entry| Some((entry, commands.get(entry.index)?)))
+        .zip(&commands)
         .filter(|(_, totals)| totals.latencies.count() > 0)
         .collect();
     call.reply.map(measured.len());

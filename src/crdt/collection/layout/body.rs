@@ -6,20 +6,21 @@
 //! | 0–3 | the index, if it is too large for the byte before |
 //! | 1–13 | the dot's stamp, relative to that of the collection |
 //! | 0–21 | the dot's [`Expiry`], relative to its stamp |
-//! | | further dots in the same way |
+//! | | further live dots in the same way |
+//! | 0 or more | with [`HAS_RESETS`]: a length, then the index and stamp of each dead dot |
 //! | | the value ([`super::value`]) |
 //!
 //! A body that would begin with two zeros is *bare*: it has only its value. That means that the
 //! first replica wrote the member when it created the collection.
 
+pub(crate) use super::header::PackedHeader;
 use super::value::{PackedValue, Packer, Unpacker};
 use crate::collection::dots::{Dot, DotState};
 use crate::collection::expiry::{self, Expiry};
 use crate::collection::member::Member;
 use crate::collection::{Structured, Value};
 use headcount_base::codec::{Reader, put_varint};
-use headcount_base::{Replica, Stamp, Tag};
-use smallvec::SmallVec;
+use headcount_base::{Stamp, Tag};
 use std::ops::Range;
 
 pub(super) const REPLICA_MASK: u8 = 0b111;
@@ -27,21 +28,11 @@ pub(super) const REPLICA_MASK: u8 = 0b111;
 pub(super) const FAR_REPLICA: u8 = REPLICA_MASK;
 pub(super) const HAS_DEADLINE: u8 = 1 << 3;
 pub(super) const HAS_MORE_DOTS: u8 = 1 << 4;
+/// The flag in the first dot that says that the member has dead dots or a partly reset value. Only
+/// maps have such records, and these are never rewritten in part.
+pub(super) const HAS_RESETS: u8 = 1 << 5;
 /// The two highest bits of the first dot hold the kind of the value.
 const KIND_SHIFT: u32 = 6;
-
-/// The number of replicas up to which a linear search is fast.
-const UNORDERED_MAX: usize = 16;
-
-/// The parts of the collection's header that its records refer to.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct PackedHeader {
-    /// The stamp to which the stamps in the records are relative.
-    pub(crate) base: Stamp,
-    pub(crate) replicas: SmallVec<Replica, 4>,
-    /// The indexes in the order of their replicas, if a table has many.
-    pub(crate) order: Option<Box<[u16]>>,
-}
 
 /// The bytes of a record after its name: the first slice, or the second one if they are bare. The
 /// third slice is the name.
@@ -57,7 +48,7 @@ pub(in crate::collection) struct PackedDot {
     pub(in crate::collection) expiry: Expiry,
 }
 
-/// An iterator over the dots of a record.
+/// An iterator over the live dots of a record.
 pub(in crate::collection) struct PackedDots<'a> {
     reader: Reader<'a>,
     base: Stamp,
@@ -118,13 +109,13 @@ impl<'a> RecordBody<'a> {
         RecordBody(bytes, &[], &[])
     }
 
-    /// The dots, whose stamps are relative to `base`.
+    /// The live dots, whose stamps are relative to `base`.
     #[inline]
     pub(in crate::collection) fn dots(self, base: Stamp) -> PackedDots<'a> {
         PackedDots { reader: Reader::new(self.0), base, has_more: true }
     }
 
-    /// The tag of the latest dot.
+    /// The tag of the latest live dot.
     pub(in crate::collection) fn latest(self, header: &PackedHeader) -> Tag {
         let mut latest = Tag::default();
         for dot in self.dots(header.base) {
@@ -159,7 +150,7 @@ impl<'a> RecordBody<'a> {
             || self.find_head(|head, _| head & HAS_DEADLINE != 0).is_err()
     }
 
-    /// The dot, if the body has only one.
+    /// The live dot, if the body has only one.
     #[inline]
     pub(in crate::collection) fn only_dot(self, base: Stamp) -> Option<PackedDot> {
         (self.first() & HAS_MORE_DOTS == 0).then(|| self.dots(base).next())?
@@ -170,12 +161,38 @@ impl<'a> RecordBody<'a> {
         self.value_in(&self.0[self.dots_len()..])
     }
 
-    /// The value, of which `rest` are the bytes after the dots.
+    /// Whether the member has dead dots or a partly reset value.
+    #[inline(always)]
+    pub(in crate::collection) fn has_resets(self) -> bool {
+        self.first() & HAS_RESETS != 0
+    }
+
+    /// Divides the bytes after the live dots into those of the dead dots and those of the value.
+    #[inline(always)]
+    fn split_dead(self, rest: &'a [u8]) -> (&'a [u8], &'a [u8]) {
+        match rest {
+            [len, rest @ ..] if self.has_resets() => rest.split_at((*len).into()),
+            _ => (&[], rest),
+        }
+    }
+
+    /// Visits the tags of all dots, the live ones first.
+    pub(in crate::collection) fn for_each_tag(
+        self,
+        header: &PackedHeader,
+        mut visit: impl FnMut(Tag),
+    ) {
+        let mut dots = self.dots(header.base);
+        dots.by_ref().for_each(|dot| visit(dot.tag(header)));
+        read_dead(self.split_dead(dots.reader.rest()).0, header).for_each(visit);
+    }
+
+    /// The value, of which `rest` are the bytes after the live dots.
     #[inline]
     pub(super) fn value_in(self, rest: &'a [u8]) -> PackedValue<'a> {
         PackedValue {
             kind: self.first() >> KIND_SHIFT,
-            bytes: if self.0.is_empty() { self.1 } else { rest },
+            bytes: if self.0.is_empty() { self.1 } else { self.split_dead(rest).1 },
             name: self.2,
         }
     }
@@ -188,7 +205,8 @@ impl<'a> RecordBody<'a> {
         new: PackedDot,
         base: Stamp,
     ) -> Option<PackedDot> {
-        let (at, first) = (self.find_dot(1 << new.by).ok()?, out.len());
+        let at = self.find_dot(1 << new.by).ok().filter(|_| !self.has_resets())?;
+        let first = out.len();
         let mut dots = RecordBody::of_dots(&self.0[at..]).dots(base);
         let replaced = dots.next();
         out.extend_from_slice(&self.0[..at]);
@@ -237,6 +255,11 @@ impl<'a> RecordBody<'a> {
         if size_of::<V>() > 0 {
             let (value, latest) = (self.value_in(dots.reader.rest()), tag_of(member.dots()));
             member.value = V::unpack(&Unpacker { value, latest, header });
+        }
+        if V::IS_MAP && self.has_resets() {
+            for Tag { stamp, replica } in read_dead(self.split_dead(dots.reader.rest()).0, header) {
+                member.put(Dot::new(replica, stamp, DotState::Dead));
+            }
         }
         member
     }
@@ -312,7 +335,7 @@ impl<'a> RecordBody<'a> {
             expiry::LONG | if new.expiry.is_stamped() { 0 } else { expiry::SET_BY_DOT as u8 };
         let (mut at, mut found) = (0, None);
         loop {
-            let (start, head) = (at, *self.0.get(at)?);
+            let (start, head) = (at, *self.0.get(at).filter(|_| !self.has_resets())?);
             let is_far = head & REPLICA_MASK == FAR_REPLICA;
             let by = u16::from(if is_far { self.0[at + 1] } else { head & REPLICA_MASK });
             at += 1 + usize::from(is_far);
@@ -333,22 +356,48 @@ impl<'a> RecordBody<'a> {
     }
 }
 
-/// Appends the body of a member. Returns `None` if the member has a dead dot, a replica that the
-/// header lacks, or a value without a packed form. The caller must then discard the appended bytes.
+/// Appends the body of a member. Returns `None` if the member has no live dot, a dead dot that no
+/// record can hold, a replica that the header lacks, or a value without a packed form. The caller
+/// must then discard the appended bytes.
 pub(in crate::collection) fn append<V: Value>(
     out: &mut Vec<u8>,
     name: &[u8],
     member: &Member<V>,
     header: &PackedHeader,
 ) -> Option<()> {
-    let (first, last) = (out.len(), member.dots().len().checked_sub(1)?);
+    let (first, last) = (out.len(), member.dots().iter().rposition(Dot::is_live)?);
     for (at, dot) in member.dots().iter().enumerate() {
-        let DotState::Live(expiry) = dot.state() else { return None };
-        let dot = PackedDot { by: header.index_of(dot.replica)?, stamp: dot.stamp, expiry };
-        dot.append(out, if at < last { HAS_MORE_DOTS } else { 0 }, header.base);
+        if let DotState::Live(expiry) = dot.state() {
+            let dot = PackedDot { by: header.index_of(dot.replica)?, stamp: dot.stamp, expiry };
+            dot.append(out, if at < last { HAS_MORE_DOTS } else { 0 }, header.base);
+        }
+    }
+    if member.packs_resets() {
+        out[first] |= HAS_RESETS;
+        append_dead::<V>(out, member.dots(), header)?;
     }
     append_value(out, first, |out| {
         member.value.pack(&mut Packer { out, name, latest: tag_of(member.dots()), header })
+    })
+}
+
+fn append_dead<V: Value>(out: &mut Vec<u8>, dots: &[Dot], header: &PackedHeader) -> Option<()> {
+    let at = V::IS_MAP.then_some(out.len())?;
+    out.push(0);
+    for dot in dots.iter().filter(|dot| !dot.is_live()) {
+        put_varint(out, header.index_of(dot.replica).filter(|_| dot.is_plain_removal())?.into());
+        put_stamp(out, dot.stamp, header.base);
+    }
+    out[at] = u8::try_from(out.len() - at - 1).ok()?;
+    Some(())
+}
+
+#[inline]
+fn read_dead(bytes: &[u8], header: &PackedHeader) -> impl Iterator<Item = Tag> {
+    let mut reader = Reader::new(bytes);
+    std::iter::from_fn(move || {
+        let by = (!reader.is_empty()).then(|| reader.varint().unwrap_or_default())?;
+        Some(Tag::new(read_stamp(&mut reader, header.base), header.replica(by as u16)))
     })
 }
 
@@ -363,50 +412,10 @@ pub(in crate::collection) fn append_value(
     Some(())
 }
 
-/// The tag of the latest dot.
+/// The tag of the latest live dot.
 #[inline]
 pub(in crate::collection) fn tag_of(dots: &[Dot]) -> Tag {
-    dots.iter().map(Dot::tag).max().unwrap_or_default()
-}
-
-impl PackedHeader {
-    #[inline]
-    pub(crate) fn replica(&self, index: u16) -> Replica {
-        self.replicas.get(usize::from(index)).copied().unwrap_or_default()
-    }
-
-    /// Returns the index of a replica, and adds the replica if it is new. Returns `None` if there
-    /// are too many.
-    pub(crate) fn index_for(&mut self, replica: Replica) -> Option<u16> {
-        let known = self.index_of(replica);
-        if known.is_some() || self.replicas.len() == usize::from(u16::MAX) {
-            return known;
-        }
-        let index = self.replicas.len() as u16;
-        self.replicas.push(replica);
-        if self.replicas.len() > UNORDERED_MAX {
-            let mut order = self.order.take().map(Vec::from).unwrap_or_default();
-            for new in order.len() as u16..=index {
-                order
-                    .insert(order.partition_point(|it| self.replica(*it) < self.replica(new)), new);
-            }
-            self.order = Some(order.into());
-        }
-        Some(index)
-    }
-
-    #[inline]
-    pub(crate) fn index_of(&self, replica: Replica) -> Option<u16> {
-        match &self.order {
-            None => self.replicas.iter().position(|it| *it == replica).map(|index| index as u16),
-            Some(order) => self.search(order, replica),
-        }
-    }
-
-    #[inline(never)]
-    fn search(&self, order: &[u16], replica: Replica) -> Option<u16> {
-        order.binary_search_by_key(&replica, |index| self.replica(*index)).ok().map(|at| order[at])
-    }
+    dots.iter().filter(|dot| dot.is_live()).map(Dot::tag).max().unwrap_or_default()
 }
 
 /// Writes a stamp relative to `base`: 0 if they are equal, and otherwise the signed difference in

@@ -3,7 +3,7 @@
 
 use super::PackedValue;
 use super::body::{
-    FAR_REPLICA, HAS_DEADLINE, HAS_MORE_DOTS, REPLICA_MASK, read_stamp, stamp_varints,
+    FAR_REPLICA, HAS_DEADLINE, HAS_MORE_DOTS, HAS_RESETS, REPLICA_MASK, read_stamp, stamp_varints,
 };
 use super::record::{LONG, PackedRecord};
 use crate::PlainCell;
@@ -77,7 +77,7 @@ impl PackedRecord<'_> {
         let (mut dots, mut own, mut writers) = (Reader::new(body.0), None, 0usize);
         let at = |dots: &Reader<'_>| end - dots.rest().len();
         loop {
-            let head = dots.byte().ok().filter(|head| head & HAS_DEADLINE == 0)?;
+            let head = dots.byte().ok().filter(|head| head & (HAS_DEADLINE | HAS_RESETS) == 0)?;
             let index = match head & REPLICA_MASK {
                 FAR_REPLICA => dots.varint().ok()?,
                 near => near.into(),

@@ -13,6 +13,7 @@
 pub(super) mod body;
 pub(super) mod chunked;
 pub(super) mod counts;
+mod header;
 pub(super) mod packed;
 mod packing;
 pub(super) mod record;

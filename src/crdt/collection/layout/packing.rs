@@ -27,10 +27,15 @@ pub trait Packable: Default {
     fn decode(from: &mut Decoder<'_>) -> Result<Self, Malformed>;
 
     /// Writes the value into a [`Packed`](super::Packed) collection and returns its kind. Returns
-    /// `None` if the value is too rare or too large to have a packed form. A value with reset parts
-    /// is never packed.
+    /// `None` if the value is too rare or too large to have a packed form.
     fn pack(&self, _out: &mut Packer<'_>) -> Option<u8> {
         None
+    }
+
+    /// Whether [`Packable::pack`] writes reset parts that garbage collection can drop. A type that
+    /// keeps this default must refuse to pack such a value.
+    fn packs_resets(&self) -> bool {
+        false
     }
 
     /// Reads what [`Packable::pack`] wrote.

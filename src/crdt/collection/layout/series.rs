@@ -40,6 +40,18 @@ pub trait Series<V: Value>: Clone + Debug + Default + Send + Sync {
     /// Adds a member, or replaces it.
     fn put(&mut self, _name: &[u8], _member: Member<V>) {}
 
+    /// Stores a member that has one live dot, in place of nothing or of an earlier write of the
+    /// same replica, which `replaced` gets. Returns false, and changes no member, if the two have
+    /// to be merged.
+    fn put_later(
+        &mut self,
+        _name: &[u8],
+        _member: &Member<V>,
+        _replaced: impl FnOnce(&Member<V>),
+    ) -> bool {
+        false
+    }
+
     /// Fills an empty series with a copy of the block of a packed collection. Returns false, and
     /// changes nothing, if the members have to be added one by one.
     fn adopt(&mut self, _packed: &Packed<V>) -> bool {
@@ -61,6 +73,21 @@ pub trait Series<V: Value>: Clone + Debug + Default + Send + Sync {
     /// The names of the members that may have dead dots or reset parts.
     fn partly_reset(&self) -> Vec<Name> {
         Vec::new()
+    }
+
+    /// The names of the members that are rewritten and folded like those of the table.
+    fn long_lived(&self) -> Vec<Name> {
+        Vec::new()
+    }
+
+    /// Removes all members that a reset vector covers, and passes them to `taken`. Returns false,
+    /// and changes no member, if [`Series::drop_covered`] is faster.
+    fn take_covered(
+        &mut self,
+        _vector: &ReplicaMap<Stamp>,
+        _taken: impl FnMut(&[u8], &Member<V>),
+    ) -> bool {
+        false
     }
 
     /// Returns false only if a reset vector covers no dot in the series.
@@ -86,6 +113,9 @@ pub trait Series<V: Value>: Clone + Debug + Default + Send + Sync {
     fn value_bytes(&self) -> usize {
         0
     }
+
+    /// Prefetches what most changes read.
+    fn load(&self) {}
 
     fn heap_bytes(&self) -> usize {
         0

@@ -3,7 +3,7 @@
 use super::body;
 use super::record::{EntryAnchor, EntryContents, EntryRecord, EntryRecords};
 use crate::EntryId;
-use headcount_base::{Replica, Scratch, Stamp};
+use headcount_base::{Replica, Scratch, Stamp, prefetch};
 
 /// The number of entries at which a chunk is full; `BYTES_MAX` is the same for its length. More
 /// entries would save little memory, but a search reads half a chunk.
@@ -116,14 +116,21 @@ impl EntryChunk {
         (earlier, later)
     }
 
-    /// Adds an entry, or replaces the one with its id. `body` is `None` if the entry is stored out
-    /// of line.
+    /// Prefetches the field names, the first record, and those from the start of searches on.
+    #[inline]
+    pub(crate) fn load_end(&self) {
+        let recent = self.inserted.map_or(self.start, |(at, _)| at);
+        let parts = [0..self.names, self.start..self.start + 1, recent..self.bytes.len()];
+        parts.into_iter().filter_map(|part| self.bytes.get(part)).for_each(prefetch);
+    }
+
+    /// Adds an entry. One with the same id is kept unless the new one `replaces` it. `body` is
+    /// `None` if the entry is stored out of line.
     pub(crate) fn put(
         &mut self,
-        id: EntryId,
-        stamp: Stamp,
-        writer: usize,
+        (id, stamp, writer): (EntryId, Stamp, usize),
         body: Option<&[u8]>,
+        replaces: bool,
         writers: &[Replica],
     ) {
         self.latest = self.latest.max(stamp);
@@ -136,7 +143,7 @@ impl EntryChunk {
         };
         let record = EntryRecord { id, stamp, writer, contents };
         if self.len > 0 && id <= self.last.id {
-            return self.splice(id, Some(&record), writers);
+            return self.splice(id, Some(&record), replaces, writers);
         }
         if self.len % HINT_ENTRIES == HINT_ENTRIES - 1 {
             self.inserted = Some((self.bytes.len(), self.last));
@@ -156,7 +163,7 @@ impl EntryChunk {
                 self.len -= 1;
                 self.close_front_if_wide();
             }
-            _ => self.splice(id, None, writers),
+            _ => self.splice(id, None, true, writers),
         }
     }
 
@@ -192,8 +199,15 @@ impl EntryChunk {
     }
 
     /// Inserts or replaces the record with this id, or removes it if `new` is `None`. The next
-    /// record is relative to it, and is therefore encoded again.
-    fn splice(&mut self, id: EntryId, new: Option<&EntryRecord<'_>>, writers: &[Replica]) {
+    /// record is relative to it, and is therefore encoded again. Without `replaces`, a known record
+    /// stays as it is.
+    fn splice(
+        &mut self,
+        id: EntryId,
+        new: Option<&EntryRecord<'_>>,
+        replaces: bool,
+        writers: &[Replica],
+    ) {
         let mut records = self.records_near(id, writers);
         let offset = |records: &EntryRecords<'_>| self.bytes.len() - records.rest.len();
         let (mut start, mut before) = (offset(&records), records.before);
@@ -204,6 +218,9 @@ impl EntryChunk {
         }
         let is_known = next.is_some_and(|record| record.id == id);
         if is_known {
+            if !replaces {
+                return;
+            }
             next = records.next();
         }
         let (end, mut out) = (offset(&records), Scratch::new());

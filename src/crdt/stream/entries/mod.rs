@@ -6,6 +6,7 @@
 
 mod body;
 mod chunk;
+mod chunk_map;
 mod range;
 mod record;
 mod writers;
@@ -14,13 +15,13 @@ pub use chunk::ChunkSize;
 pub(crate) use range::EntryRange;
 pub use range::{EntryFields, StreamEntry};
 
-use super::{EntryId, PartKind, PartName, StreamOrder, StreamPart};
-use crate::{Member, ReplicaMap, Series};
+use super::{EntryId, StreamPart};
+use crate::{Member, ReplicaMap};
 use chunk::EntryChunk;
+use chunk_map::ChunkMap;
 use either::{Left, Right};
-use headcount_base::{Name, Replica, Stamp, Tag};
+use headcount_base::{Replica, Stamp, Tag};
 use record::EntryRecords;
-use std::collections::btree_map::OccupiedEntry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use writers::{UNLISTED_MAX, Writers};
@@ -31,8 +32,7 @@ const REBUILT_CHUNKS_MAX: usize = 16;
 /// The live entries of a stream.
 #[derive(Clone, Debug, Default)]
 pub struct StreamEntries {
-    /// The chunks. The key of each is an id at or before its first entry.
-    chunks: BTreeMap<EntryId, EntryChunk>,
+    chunks: ChunkMap,
     len: usize,
     writers: Writers,
     /// The entries that no record can hold, because several replicas have written them or they have
@@ -40,28 +40,12 @@ pub struct StreamEntries {
     out_of_line: BTreeMap<EntryId, Member<StreamPart>>,
 }
 
-/// The id in the name of a part, if the part is an entry.
-fn id_of(name: &[u8]) -> Option<EntryId> {
-    let is_entry = name.len() == 1 + EntryId::BYTES && name[0] == PartKind::Entry as u8;
-    is_entry.then(|| EntryId::of_bytes(&name[1..]))
-}
-
-/// The chunk into which an id falls, and its key.
-fn chunk_of(
-    chunks: &BTreeMap<EntryId, EntryChunk>,
-    id: EntryId,
-) -> Option<(&EntryId, &EntryChunk)> {
-    // Most commands and merges concern recent entries.
-    let last = chunks.last_key_value().filter(|(key, _)| **key <= id);
-    last.or_else(|| chunks.range(..=id).next_back())
-}
-
-/// The key of the chunk into which an id falls, or the id itself if it precedes all chunks.
-fn key_of(chunks: &BTreeMap<EntryId, EntryChunk>, id: EntryId) -> EntryId {
-    chunk_of(chunks, id).map_or(id, |(key, _)| *key)
-}
-
 impl StreamEntries {
+    #[inline]
+    pub(super) fn len(&self) -> usize {
+        self.len
+    }
+
     /// The entries within a range of ids, from either end.
     pub(crate) fn range(&self, ids: RangeInclusive<EntryId>) -> EntryRange<'_> {
         EntryRange::new(self, ids)
@@ -77,8 +61,8 @@ impl StreamEntries {
         let candidates = match self.writers.chunks_of(writer) {
             None => Left(self.range(ids)),
             Some(keys) => {
-                let keys = keys.range(key_of(&self.chunks, *ids.start())..=*ids.end());
-                let chunks = keys.filter_map(|key| self.chunks.get(key));
+                let keys = keys.range(self.chunks.key_of(*ids.start())..=*ids.end());
+                let chunks = keys.filter_map(|key| self.chunks.get(*key));
                 let records = chunks.flat_map(|chunk| chunk.records(self.writers.all()));
                 let records = records.filter(move |record| ids.contains(&record.id));
                 Right(records.map(|record| StreamEntry { entries: self, record }))
@@ -93,19 +77,19 @@ impl StreamEntries {
         let bound_of = |writer: &Replica| {
             let from = passed(*writer).next()?;
             let Some(keys) = self.writers.chunks_of(*writer) else { return Some(from) };
-            keys.range(key_of(&self.chunks, from)..).next().map(|key| from.max(*key))
+            keys.range(self.chunks.key_of(from)..).next().map(|key| from.max(*key))
         };
         self.writers.all().iter().filter_map(bound_of).min()
     }
 
     /// Whether the id `later` falls into another chunk than `earlier`.
     pub(crate) fn are_in_other_chunks(&self, earlier: EntryId, later: EntryId) -> bool {
-        key_of(&self.chunks, later) > earlier
+        self.chunks.key_of(later) > earlier
     }
 
     /// The sizes of the chunks, from the oldest on.
     pub fn chunk_sizes(&self) -> impl Iterator<Item = ChunkSize> {
-        self.chunks.iter().map(|(key, chunk)| {
+        self.chunks.range(..).map(|(key, chunk)| {
             let out_of_line = self.out_of_line.range(*key..=chunk.last_id());
             chunk.size(out_of_line.map(|(_, member)| member.value.body().len()).sum())
         })
@@ -123,7 +107,7 @@ impl StreamEntries {
             (EntryRecords::default(), EntryId::MAX, EntryId::MIN);
         move |id| {
             if id <= passed || id > last {
-                let (_, chunk) = chunk_of(&self.chunks, id).filter(|it| id <= it.1.last_id())?;
+                let (_, chunk) = self.chunks.at(id).filter(|it| id <= it.1.last_id())?;
                 (records, last) = (chunk.records_near(id, self.writers.all()), chunk.last_id());
             }
             passed = id;
@@ -155,26 +139,26 @@ impl StreamEntries {
 
     /// The lowest id of any entry.
     pub fn first(&self) -> Option<EntryId> {
-        Some(self.chunks.first_key_value()?.1.records(self.writers.all()).next()?.id)
+        Some(self.chunks.first()?.1.records(self.writers.all()).next()?.id)
     }
 
     /// The highest id of any entry.
     pub fn top(&self) -> Option<EntryId> {
-        self.chunks.last_key_value().map(|(_, chunk)| chunk.last_id())
+        self.chunks.last().map(|(_, chunk)| chunk.last_id())
     }
 
     /// The keys of the chunks that have to be read when a reset vector is applied. They include the
     /// last covered one of each writer, from which the index learns the highest deleted id.
     fn chunks_to_read(&self, vector: &ReplicaMap<Stamp>) -> BTreeSet<EntryId> {
         let mut found: BTreeSet<_> =
-            self.out_of_line.keys().map(|id| key_of(&self.chunks, *id)).collect();
+            self.out_of_line.keys().map(|id| self.chunks.key_of(*id)).collect();
         for writer in self.writers.all() {
             let own = self.writers.chunks_of(*writer);
             let bounds =
                 own.map_or(Some((&EntryId::MIN, &EntryId::MAX)), |it| it.first().zip(it.last()));
             let Some((first, last)) = bounds else { continue };
             let (upto, mut has_covered) = (vector.get(*writer).copied(), false);
-            for (key, chunk) in self.chunks.range(first..=last).rev() {
+            for (key, chunk) in self.chunks.range(*first..=*last).rev() {
                 let is_covered = upto >= Some(chunk.latest);
                 if !(is_covered && has_covered) && own.is_none_or(|own| own.contains(key)) {
                     has_covered |= is_covered;
@@ -185,85 +169,71 @@ impl StreamEntries {
         found
     }
 
-    /// Puts an entry into its chunk. `body` is `None` if the entry is stored out of line.
-    fn put_record(&mut self, id: EntryId, tag: Tag, body: Option<&[u8]>) {
+    /// Puts an entry into its chunk, and returns whether it is new. `body` is `None` if the entry
+    /// is stored out of line. An entry with the same id is kept unless the new one `replaces` it.
+    fn put_record(&mut self, id: EntryId, tag: Tag, body: Option<&[u8]>, replaces: bool) -> bool {
         let writer = self.writers.index_of(tag.replica, &self.chunks);
-        if chunk_of(&self.chunks, id).is_none()
-            && let Some((key, first)) = self.chunks.pop_first()
+        if self.chunks.at(id).is_none_or(|(_, it)| it.is_full() && id > it.last_id()) {
+            self.make_room_for(id, body.unwrap_or_default());
+        }
+        let Some((key, chunk)) = self.chunks.at_mut(id) else { return false };
+        let len = chunk.len();
+        chunk.put((id, tag.stamp, writer), body, replaces, self.writers.all());
+        let is_new = chunk.len() > len;
+        self.len += usize::from(is_new);
+        let right = chunk.is_overfull().then(|| chunk.split(self.writers.all()));
+        self.writers.note_entry(writer, key);
+        if let Some((first, right)) = right {
+            self.writers.note_move(key, first);
+            self.chunks.insert(first, right);
+        }
+        is_new
+    }
+
+    /// Provides a chunk for an entry that precedes all chunks, or follows a full one.
+    #[cold]
+    fn make_room_for(&mut self, id: EntryId, body: &[u8]) {
+        if let Some(key) = self.chunks.first().map(|(key, _)| *key).filter(|key| id < *key)
+            && let Some(first) = self.chunks.remove(key)
         {
             self.chunks.insert(id, first);
             self.writers.note_move(key, id);
-            self.writers.note_removal(key);
+            return self.writers.note_removal(key);
         }
-        let is_last = self.chunks.last_key_value().is_some_and(|(first, _)| *first <= id);
-        let before = match is_last {
-            true => self.chunks.last_entry().map(OccupiedEntry::into_mut),
-            false => self.chunks.range_mut(..=id).next_back().map(|(_, chunk)| chunk),
-        };
-        let chunk = match before {
-            Some(chunk) if !chunk.is_full() => chunk,
-            Some(chunk) if id <= chunk.last_id() => chunk,
-            full => {
-                // A new last chunk will probably become as long as the one before.
-                let bytes = full.map(EntryChunk::shrink).filter(|_| is_last).unwrap_or(0);
-                let chunk = EntryChunk::for_fields_of(body.unwrap_or_default(), bytes);
-                self.chunks.entry(id).or_insert(chunk)
-            }
-        };
-        let len = chunk.len();
-        chunk.put(id, tag.stamp, writer, body, self.writers.all());
-        self.len = self.len + chunk.len() - len;
-        let right = chunk.is_overfull().then(|| chunk.split(self.writers.all()));
-        self.writers.note_entry(writer, || key_of(&self.chunks, id));
-        if let Some((first, right)) = right {
-            self.writers.note_move(key_of(&self.chunks, id), first);
-            self.chunks.insert(first, right);
-        }
-    }
-}
-
-impl Series<StreamPart> for StreamEntries {
-    fn takes(name: &[u8]) -> bool {
-        id_of(name).is_some()
+        // A new last chunk will probably become as long as the one before.
+        let is_last = self.top() < Some(id);
+        let bytes = self.chunks.at_mut(id).map(|(_, full)| full.shrink()).filter(|_| is_last);
+        self.chunks.insert(id, EntryChunk::for_fields_of(body, bytes.unwrap_or(0)));
     }
 
-    fn len(&self) -> usize {
-        self.len
+    /// Adds an entry that one replica has written. Returns false, and changes no entry, if the id
+    /// is taken.
+    pub(super) fn put_new(&mut self, id: EntryId, tag: Tag, body: &[u8]) -> bool {
+        self.put_record(id, tag, Some(body), false)
     }
 
-    fn contains(&self, name: &[u8]) -> bool {
-        id_of(name).is_some_and(|id| self.find(id).is_some())
-    }
-
-    fn get(&self, name: &[u8]) -> Option<Member<StreamPart>> {
-        Some(self.find(id_of(name)?)?.member())
-    }
-
-    fn put(&mut self, name: &[u8], member: Member<StreamPart>) {
-        let Some(id) = id_of(name) else { return };
+    /// Adds an entry, or replaces it.
+    pub(super) fn put(&mut self, id: EntryId, member: Member<StreamPart>) {
         if !self.out_of_line.is_empty() {
             self.out_of_line.remove(&id);
         }
-        let tag = member.only_tag();
-        let tag = tag.filter(|tag| member.value.has_one_writer() && *tag == member.value.tag());
-        match tag {
-            Some(tag) => self.put_record(id, tag, Some(member.value.body())),
+        match member.only_write() {
+            Some((tag, body)) => _ = self.put_record(id, tag, Some(body), true),
             None => {
-                self.put_record(id, member.value.tag(), None);
+                self.put_record(id, member.value.tag(), None, true);
                 self.out_of_line.insert(id, member);
             }
         }
     }
 
-    fn remove(&mut self, name: &[u8]) {
-        let Some(id) = id_of(name) else { return };
-        let Some((first, chunk)) = self.chunks.range_mut(..=id).next_back() else { return };
-        let (first, len) = (*first, chunk.len());
+    pub(super) fn remove(&mut self, id: EntryId) {
+        let Some((key, chunk)) = self.chunks.at_mut(id) else { return };
+        let len = chunk.len();
         chunk.remove(id, self.writers.all());
         self.len -= len - chunk.len();
         if chunk.len() == 0 {
-            self.chunks.remove(&first);
-            self.writers.note_removal(first);
+            self.chunks.remove(key);
+            self.writers.note_removal(key);
         }
         if !self.out_of_line.is_empty() {
             self.out_of_line.remove(&id);
@@ -273,16 +243,14 @@ impl Series<StreamPart> for StreamEntries {
         }
     }
 
-    fn iter_from(&self, name: &[u8]) -> impl Iterator<Item = (Name, Member<StreamPart>)> {
-        let all = self.range(id_of(name).unwrap_or(EntryId::MIN)..=EntryId::MAX);
-        all.map(|entry| (PartName::Entry(entry.id()).to_name(), entry.member()))
+    /// The ids of the entries that are stored out of line. No other has a dead dot.
+    pub(super) fn out_of_line(&self) -> impl Iterator<Item = EntryId> {
+        self.out_of_line.keys().copied()
     }
 
-    fn partly_reset(&self) -> Vec<Name> {
-        self.out_of_line.keys().map(|id| PartName::Entry(*id).to_name()).collect()
-    }
-
-    fn drop_covered(&mut self, index: &mut StreamOrder, vector: &ReplicaMap<Stamp>) -> bool {
+    /// Drops the chunks that a reset vector covers, unless they are few. Returns whether it has
+    /// dropped any.
+    pub(super) fn drop_covered(&mut self, vector: &ReplicaMap<Stamp>) -> bool {
         // A stream lists the chunks of its writers once it has more than that.
         if self.chunks.len() <= UNLISTED_MAX + 1 {
             return false;
@@ -291,37 +259,37 @@ impl Series<StreamPart> for StreamEntries {
         if 2 * kept.len() >= self.chunks.len() {
             return false;
         }
-        self.chunks = kept.iter().filter_map(|key| self.chunks.remove_entry(key)).collect();
-        self.len = self.chunks.values().map(EntryChunk::len).sum();
+        let mut before = std::mem::take(&mut self.chunks);
+        for (key, chunk) in kept.iter().filter_map(|key| Some((*key, before.remove(*key)?))) {
+            self.chunks.insert(key, chunk);
+        }
+        self.len = self.chunks.range(..).map(|(_, chunk)| chunk.len()).sum();
         self.writers.retain_chunks(&kept);
-        index.count_again(self);
         true
     }
 
-    /// An entry that survives its node without its token would be added again by a retry.
-    fn companions(&self, index: &StreamOrder) -> Vec<Name> {
-        let Some((first, last)) = self.chunks.keys().next().zip(self.top()) else {
-            return Vec::new();
-        };
-        index.tokens().parts_for(*first..=last, |id| self.find(id).is_some())
-    }
-
-    fn drop_writers(&mut self, index: &mut StreamOrder, is_gone: &dyn Fn(Replica) -> bool) {
-        index.drop_writers(is_gone);
+    /// Drops the writers that have no entries, unless the stream is long.
+    pub(super) fn drop_unused_writers(&mut self) {
         // Records refer to writers by their index, so the list cannot shrink in place.
         if self.chunks.len() <= REBUILT_CHUNKS_MAX {
             let before = std::mem::take(self);
-            before.iter_from(&[]).for_each(|(name, member)| self.put(&name, member));
+            before.range(EntryId::MIN..=EntryId::MAX).for_each(|it| self.put(it.id(), it.member()));
         }
     }
 
+    /// Prefetches what appending an entry reads and writes.
+    #[inline]
+    pub(super) fn load(&self) {
+        self.chunks.last().into_iter().for_each(|(_, chunk)| chunk.load_end());
+    }
+
     /// Estimates the size of all chunks from a sample of the first ones.
-    fn heap_bytes(&self) -> usize {
+    pub(super) fn heap_bytes(&self) -> usize {
         const SAMPLE: usize = 16;
         let chunks = self.chunks.len();
-        let sample: usize = self.chunks.values().take(SAMPLE).map(EntryChunk::heap_bytes).sum();
+        let sample: usize = self.chunks.range(..).take(SAMPLE).map(|it| it.1.heap_bytes()).sum();
         let out_of_line = size_of::<(EntryId, Member<StreamPart>)>();
-        chunks * size_of::<(EntryId, EntryChunk)>()
+        chunks.saturating_sub(1) * size_of::<(EntryId, EntryChunk)>()
             + sample * chunks / chunks.clamp(1, SAMPLE)
             + self.out_of_line.len() * out_of_line
             + self.writers.heap_bytes()

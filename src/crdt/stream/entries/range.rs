@@ -1,12 +1,13 @@
 //! Reading entries in their order.
 
-use super::chunk::{EntryChunk, HINT_ENTRIES};
+use super::chunk::HINT_ENTRIES;
+use super::chunk_map::ChunkRange;
 use super::record::{EntryContents, EntryRecord, EntryRecords};
-use super::{StreamEntries, body, key_of};
+use super::{StreamEntries, body};
 use crate::{EntryId, Member, StreamPart, fields};
 use either::{Left, Right};
 use headcount_base::Tag;
-use std::collections::{VecDeque, btree_map};
+use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 
 /// An entry of a stream.
@@ -78,7 +79,7 @@ impl<'s> StreamEntry<'s> {
         }
     }
 
-    pub(super) fn member(&self) -> Member<StreamPart> {
+    pub(in crate::stream) fn member(&self) -> Member<StreamPart> {
         match self.out_of_line() {
             Some(member) => member.clone(),
             None => Member::written(self.tag(), self.part()),
@@ -100,7 +101,7 @@ pub struct EntryRange<'s> {
     entries: &'s StreamEntries,
     ids: RangeInclusive<EntryId>,
     /// The chunks that neither end has reached yet.
-    chunks: btree_map::Range<'s, EntryId, EntryChunk>,
+    chunks: ChunkRange<'s>,
     front: EntryRecords<'s>,
     /// The records of the chunk at the back that precede those in `back`.
     before_back: EntryRecords<'s>,
@@ -113,9 +114,9 @@ impl<'s> EntryRange<'s> {
     pub(super) fn new(entries: &'s StreamEntries, ids: RangeInclusive<EntryId>) -> EntryRange<'s> {
         let is_empty = ids.start() > ids.end();
         // The first chunk may begin before the range.
-        let first = key_of(&entries.chunks, *ids.start());
+        let first = entries.chunks.key_of(*ids.start());
         let chunks = match is_empty {
-            true => Default::default(),
+            true => entries.chunks.range(..EntryId::MIN),
             false => entries.chunks.range(first..=*ids.end()),
         };
         let (front, before_back, back) = Default::default();

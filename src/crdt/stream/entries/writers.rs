@@ -1,10 +1,11 @@
 //! The writers of a stream's entries, and the chunks that contain entries of each.
 
 use super::chunk::EntryChunk;
+use super::chunk_map::ChunkMap;
 use crate::EntryId;
 use headcount_base::Replica;
 use smallvec::SmallVec;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// With up to this many chunks and writers, reading all chunks is cheaper than listing them.
 pub(super) const UNLISTED_MAX: usize = 4;
@@ -26,11 +27,7 @@ impl Writers {
     }
 
     /// Returns the index of a writer, which is added if it is new.
-    pub(crate) fn index_of(
-        &mut self,
-        writer: Replica,
-        chunks: &BTreeMap<EntryId, EntryChunk>,
-    ) -> usize {
+    pub(crate) fn index_of(&mut self, writer: Replica, chunks: &ChunkMap) -> usize {
         let known = self.all.iter().rposition(|known| *known == writer);
         let writers = self.all.len() + usize::from(known.is_none());
         if self.chunks.is_empty() && writers > 1 && writers.max(chunks.len()) > UNLISTED_MAX {
@@ -51,12 +48,12 @@ impl Writers {
 
     /// Begins to list the chunks of each writer. They are few, unless there was only one writer.
     #[cold]
-    fn list_chunks(&mut self, chunks: &BTreeMap<EntryId, EntryChunk>) {
+    fn list_chunks(&mut self, chunks: &ChunkMap) {
         let keys_of = |writer: usize| {
             let has_entries = |chunk: &EntryChunk| {
                 self.all.len() == 1 || chunk.records(&self.all).any(|it| it.writer == writer)
             };
-            chunks.iter().filter(|(_, chunk)| has_entries(chunk)).map(|(key, _)| *key).collect()
+            chunks.range(..).filter(|(_, chunk)| has_entries(chunk)).map(|(key, _)| *key).collect()
         };
         self.chunks = (0..self.all.len()).map(keys_of).collect();
     }
@@ -66,13 +63,10 @@ impl Writers {
         self.chunks.get(self.all.iter().position(|known| *known == writer)?)
     }
 
-    /// Records that the writer with this index has an entry in the chunk whose key `chunk` returns.
-    pub(crate) fn note_entry(&mut self, writer: usize, chunk: impl FnOnce() -> EntryId) {
-        if let Some(chunks) = self.chunks.get_mut(writer) {
-            let key = chunk();
-            if chunks.last() != Some(&key) {
-                chunks.insert(key);
-            }
+    /// Records that the writer with this index has an entry in the chunk with this key.
+    pub(crate) fn note_entry(&mut self, writer: usize, key: EntryId) {
+        if let Some(chunks) = self.chunks.get_mut(writer).filter(|it| it.last() != Some(&key)) {
+            chunks.insert(key);
         }
     }
 

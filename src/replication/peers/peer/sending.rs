@@ -27,6 +27,9 @@ const LIGHT_ACK_DELAY_MS: u64 = 250;
 /// Batches for another region wait for half of the round trip, but no longer than this.
 const BUNDLE_MS_MAX: u64 = 50;
 
+/// Up to this round-trip time, frames may wait for the answer to an earlier request.
+const DEFERRING_TRIP_MS_MAX: u64 = 2;
+
 impl PeerState {
     pub(crate) fn set_distance(&mut self, distance: Distance) {
         self.distance = distance;
@@ -196,6 +199,12 @@ impl PeerState {
             .as_ref()
             .filter(|out| out.has_frames(batch_log, reader))
             .map(OutgoingConnection::connection)
+    }
+
+    /// Whether frames for the peer can wait for its next acknowledgement (see `group_commit`).
+    pub(crate) fn can_defer(&self) -> bool {
+        self.out.as_ref().is_some_and(|out| out.only_awaits_ack(self.position.delivered()))
+            && self.clock.offset.round_trip_ms().is_some_and(|ms| ms <= DEFERRING_TRIP_MS_MAX)
     }
 
     /// Schedules an acknowledgement and a version report for the next tick.

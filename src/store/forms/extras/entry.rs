@@ -6,7 +6,7 @@ use super::super::smallest_form::named_writer;
 use super::super::state::State;
 use super::{CompactId, DeadlineWriter, Extras, StampedDeadline, StateStorage, TombstoneCycles};
 use headcount_base::{Replica, Stamp, Tag};
-use headcount_crdt::DeadlineRegister;
+use headcount_crdt::{DeadlineRegister, Members};
 
 impl Entry {
     /// When the visible key expires, or [`NEVER_EXPIRES`]. For a whole key, this is the deadline as
@@ -18,7 +18,9 @@ impl Entry {
                 string.suffix().first_chunk().map_or(NEVER_EXPIRES, |ms| u64::from_le_bytes(*ms))
             }
             StateStorage::Inline(
-                State::ExpiringRising { deadline, .. } | State::ExpiringMerged { deadline, .. },
+                State::ExpiringRising { deadline, .. }
+                | State::ExpiringSmall { deadline, .. }
+                | State::ExpiringMerged { deadline, .. },
             ) => deadline.expires_at_ms(),
             StateStorage::Inline(_) => NEVER_EXPIRES,
             StateStorage::WithDeadline(boxed) => boxed.0.ms,
@@ -140,8 +142,10 @@ impl Entry {
     /// Whether the deadline of an empty collection may have arrived ahead of its members. Only the
     /// whole key can tell.
     pub(crate) fn may_await_members(&self) -> bool {
-        self.expires_at_ms() != NEVER_EXPIRES
-            && self.state.members().is_some_and(|it| it.as_full().is_none_or(|it| it.is_blank()))
+        let may_be_blank = |it: &dyn Members| {
+            it.as_full().map_or_else(|| it.packed_reset_bytes() == 0, |it| it.is_blank())
+        };
+        self.expires_at_ms() != NEVER_EXPIRES && self.state.members().is_some_and(may_be_blank)
     }
 
     /// Clears the old deadline of an emptied collection that has just got members again, without a

@@ -17,7 +17,7 @@ use super::stamped_string::StampedString;
 use super::state::State;
 use super::superseded::Superseded;
 use headcount_base::{Replica, ReplicaIndex, Stamp, Tag, prefetch};
-use headcount_crdt::{Deadline, Members};
+use headcount_crdt::{Deadline, Members, PlainCell};
 use std::ops::Deref;
 
 /// The optional parts of an entry: its deadline, the id of its generation, and what garbage
@@ -237,6 +237,24 @@ impl StateAndExtras {
         }
     }
 
+    /// Merges later counts into a counter of several replicas that was `created` at this stamp.
+    /// Returns whether it has changed, or `None` if the form cannot do that in place.
+    #[inline]
+    pub(super) fn raise_cells(
+        &mut self,
+        created: Stamp,
+        theirs: &[(Replica, PlainCell)],
+        me: Replica,
+    ) -> Option<bool> {
+        let small = match self.state_mut() {
+            State::Small { count, .. } => &mut **count,
+            State::ExpiringSmall { count, .. } => &mut count.count,
+            State::Merged { count, .. } => return count.raise(created, theirs, me),
+            _ => return self.merged_rising_mut()?.raise(created, theirs, me),
+        };
+        small.raise(created, theirs, me)
+    }
+
     pub(crate) fn members_mut(&mut self) -> Option<&mut dyn Members> {
         self.in_place()?.members_mut()
     }
@@ -301,6 +319,9 @@ impl StateAndExtras {
         match &self.0 {
             StateStorage::Inline(State::String(string)) => Extras::of(string),
             StateStorage::Inline(State::ExpiringRising { count, deadline }) => {
+                Extras::of_times(count.times(*deadline))
+            }
+            StateStorage::Inline(State::ExpiringSmall { count, deadline }) => {
                 Extras::of_times(count.times(*deadline))
             }
             StateStorage::Inline(State::ExpiringMerged { count, deadline }) => {

@@ -79,7 +79,7 @@ fn check_reading(stream: &Stream) {
     assert_eq!(stream.digest(), stream.digest_from_scratch());
     let entries: Vec<EntryId> = stream.ids().collect();
     assert!(entries.is_sorted());
-    assert_eq!((stream.length(), stream.series().top()), (entries.len(), entries.last().copied()));
+    assert_eq!((stream.length(), stream.entries().top()), (entries.len(), entries.last().copied()));
     check_pending(stream);
 }
 
@@ -263,7 +263,7 @@ proptest! {
             }
             prop_assert_eq!(count, found.len());
         }
-        prop_assert!(known.keys().all(|id| stream.series().find(*id).is_some()));
+        prop_assert!(known.keys().all(|id| stream.entries().find(*id).is_some()));
         prop_assert_eq!(stream.length(), known.len());
     }
 }

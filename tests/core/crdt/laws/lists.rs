@@ -46,7 +46,10 @@ impl Listed {
     fn remove(&mut self, write: &Write, at: usize) {
         let element = self.elements()[at].clone();
         let position = self.list.position(at).expect("an element");
-        assert!(self.list.remove(&position, write.tombstones));
+        // Some nodes leave tombstones for all removals, as release 0.5.0 does.
+        if write.replica().node == 1 || self.list.remove_oldest(at..at + 1, write) == 0 {
+            assert!(self.list.remove(&position, write.tombstones));
+        }
         self.removed.insert(element);
     }
 

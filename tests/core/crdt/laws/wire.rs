@@ -43,6 +43,8 @@ fn decode_told(batch: &[u8]) -> Result<Vec<Key>, Malformed> {
                 match &state {
                     DecodedState::Plain(plain) => one.delta(&Delta::Plain(*plain)),
                     DecodedState::Count(count) => one.delta(&Delta::Count(count)),
+                    DecodedState::Deletion(deletion) => one.delta(&Delta::Deletion(*deletion)),
+                    DecodedState::Cells(cells) => one.delta(&Delta::Cells(cells)),
                     DecodedState::Members(..)
                     | DecodedState::FieldCount(..)
                     | DecodedState::Patch(_)

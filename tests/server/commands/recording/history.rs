@@ -2,6 +2,7 @@
 
 use super::Recorded;
 use crate::support::eventually;
+use headcount_client::Reply;
 
 #[test]
 fn sums_have_all_increments_and_no_other_writes() {
@@ -112,5 +113,34 @@ fn without_an_aggregation_the_key_chooses_its_series() {
     for (key, value) in [("k:views", "4"), ("k:usage", "5"), ("k:room", "2")] {
         eventually(key, || node.strings(&format!("TS.GET {key}")) == [value]);
         assert_eq!(node.strings(&format!("TS.RANGE {key} - + COUNT 1")), [value]);
+    }
+}
+
+#[test]
+fn the_latest_minute_follows_each_change_of_a_long_history() {
+    let mut node = Recorded::start(&[]);
+    // The minutes are in the future, and so are kept.
+    let field = |letter: char, minute: u64| format!("{letter}{}", 144_000_000 + minute);
+    for minute in 0..600 {
+        node.run(&[&format!("HSET hc:history:{{k}} {}:a 3", field('m', minute))]);
+    }
+    for change in [
+        "HSET # gauge 1".to_owned(),
+        format!("HSET # {}:b 9", field('m', 599)),
+        format!("HSET # {}:a 2", field('m', 599)),
+        format!("HDEL # {}:b", field('m', 599)),
+        format!("HDEL # {}:a", field('m', 599)),
+        format!("HSET # {}:a 4", field('m', 700)),
+        format!("HSET # {} 0", field('n', 5)),
+        format!("HINCRBY # {} 2", field('n', 5)),
+        format!("HSET # {} 0.5", field('n', 6)),
+        format!("HSET # {} 0", field('n', 6)),
+        format!("HINCRBY # {} 7", field('n', 6)),
+        format!("HDEL # {} {}", field('n', 5), field('n', 6)),
+    ] {
+        node.run(&[&change.replace('#', "hc:history:{k}")]);
+        let latest = node.client.call(&["TS.GET", "k"]).expect("a reply");
+        let range = node.client.call(&["TS.REVRANGE", "k", "-", "+", "COUNT", "1"]);
+        assert_eq!(Reply::Array(vec![latest]), range.expect("a reply"), "after {change}");
     }
 }

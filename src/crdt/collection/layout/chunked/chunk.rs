@@ -1,13 +1,18 @@
 //! One chunk of a long sequence.
 
 use super::super::Packed;
+use super::{CHUNK_BYTES, CHUNK_MEMBERS};
+use crate::ReplicaMap;
 use crate::collection::{Member, Ordered, Value};
 use either::{Left, Right};
-use headcount_base::{Name, Stamp};
+use headcount_base::{Name, Replica, Stamp, Tag, prefetch_all};
+use std::ops::Range;
 
 /// Consecutive members of a sequence in one block, or a single member that no block can hold.
 #[derive(Clone, Debug)]
 pub(in crate::collection) struct SequenceChunk<V> {
+    /// A lower bound of the stamps in the chunk.
+    pub(super) earliest: Stamp,
     /// An upper bound of the stamps in the chunk.
     pub(in crate::collection) latest: Stamp,
     /// No name in the chunk is lower, and every name in the chunk before it is. A search compares
@@ -19,12 +24,23 @@ pub(in crate::collection) struct SequenceChunk<V> {
     pub(super) unpacked: Option<Box<(Name, Member<V>)>>,
     /// The number of members, by which a search passes the chunk without reading its block.
     pub(super) len: u8,
+    /// The number of unused bytes at the end of the block. They spare the chunks at the ends of a
+    /// queue an allocation for each member.
+    spare: u16,
 }
 
 impl<V: Value> SequenceChunk<V> {
-    pub(super) fn of(latest: Stamp, members: Packed<V>) -> SequenceChunk<V> {
+    pub(super) fn of((earliest, latest): (Stamp, Stamp), members: Packed<V>) -> SequenceChunk<V> {
         let floor = members.name_at(0).unwrap_or_default();
-        SequenceChunk { latest, floor, len: members.len() as u8, members, unpacked: None }
+        SequenceChunk {
+            earliest,
+            latest,
+            floor,
+            len: members.len() as u8,
+            members,
+            unpacked: None,
+            spare: 0,
+        }
     }
 
     pub(super) fn len(&self) -> usize {
@@ -64,10 +80,74 @@ impl<V: Value> SequenceChunk<V> {
         }
     }
 
-    pub(super) fn remove(&mut self, at: usize) {
-        if let Some(span) = self.members.span_of(at) {
-            self.members.remove_record(span);
+    /// Visits the tags of all dots, each after the index of its member.
+    #[inline]
+    pub(super) fn for_each_tag(&self, mut visit: impl FnMut(usize, Tag)) {
+        match self.unpacked.as_deref() {
+            Some((_, member)) => member.dots().iter().for_each(|dot| visit(0, dot.tag())),
+            None => {
+                let records = self.members.records().enumerate();
+                records.for_each(|(at, record)| visit(at, self.members.tag_of(record)));
+            }
         }
+    }
+
+    /// Whether a reset vector is known to cover all members, without reading them.
+    pub(super) fn is_covered_by(&self, vector: &ReplicaMap<Stamp>) -> bool {
+        let covers = |(writer, _): (Replica, _)| vector.get(writer) >= Some(&self.latest);
+        self.unpacked.is_none() && self.members.replicas().all(covers)
+    }
+
+    /// Prefetches about as much of the block as this many members take. Each record tells where the
+    /// next one begins, so their cache misses would not overlap.
+    #[inline]
+    pub(super) fn load(&self, members: usize) {
+        let block = self.members.block();
+        let bytes = block.len() * members.min(self.len()) / self.len().max(1);
+        prefetch_all(&block[..bytes.min(2 * CHUNK_BYTES)]);
+    }
+
+    /// The length of the block without its unused bytes.
+    pub(in crate::collection) fn used_bytes(&self) -> usize {
+        self.members.block().len() - usize::from(self.spare)
+    }
+
+    /// Frees the unused bytes.
+    pub(super) fn trim(&mut self) {
+        if self.spare > 0 {
+            self.members.resize_block(self.used_bytes());
+            self.spare = 0;
+        }
+    }
+
+    /// Inserts a member into the block, which makes room for about `expected` further ones if it
+    /// has to grow. Returns false if the member cannot be packed.
+    pub(super) fn put(
+        &mut self,
+        at: usize,
+        (tag, name, bytes): (Tag, &[u8], &[u8]),
+        expected: usize,
+    ) -> bool {
+        let Some(record) = self.members.record_for(tag, name, bytes) else { return false };
+        let used = self.used_bytes();
+        if record.len() > usize::from(self.spare) {
+            let more = expected.min(CHUNK_MEMBERS.saturating_sub(self.len() + 1)) * record.len();
+            let needed = used + record.len();
+            self.members.resize_block((needed + more).min(CHUNK_BYTES).max(needed));
+        }
+        let used = self.members.splice_within(at..at, Some(record.as_slice()), used);
+        self.spare = (self.members.block().len() - used) as u16;
+        true
+    }
+
+    /// Removes the members at these indexes. A chunk that `is_at_end` keeps the room.
+    pub(super) fn remove(&mut self, indexes: Range<usize>, is_at_end: bool) {
+        let used = self.members.splice_within(indexes, None, self.used_bytes());
+        let most = if is_at_end { CHUNK_BYTES } else { (used / 4).min(CHUNK_BYTES) };
+        if self.members.block().len() - used > most {
+            self.members.resize_block(used);
+        }
+        self.spare = (self.members.block().len() - used) as u16;
         (self.len, self.unpacked) = (self.members.len() as u8, None);
     }
 

@@ -8,6 +8,7 @@
 
 mod chunk;
 mod finger;
+mod oldest;
 mod series;
 mod values;
 
@@ -47,6 +48,8 @@ pub struct Chunked<V> {
 #[derive(Clone, Debug)]
 pub(in crate::collection) struct ChunkRun<V> {
     pub(in crate::collection) len: usize,
+    /// A lower bound of the stamps in the run.
+    earliest: Stamp,
     /// An upper bound of the stamps in the run.
     pub(in crate::collection) latest: Stamp,
     pub(in crate::collection) chunks: VecDeque<SequenceChunk<V>>,
@@ -139,6 +142,10 @@ impl<V: Value> Chunked<V> {
         let (run, index) = find(&self.runs, index, self.len, |run| run.len)?;
         let (chunks, len) = (&self.runs[run].chunks, self.runs[run].len);
         let (chunk, at) = find(chunks, index, len, SequenceChunk::len)?;
+        // The chunks at the ends are mostly in the cache.
+        if (1..chunks.len() - 1).contains(&chunk) {
+            chunks[chunk].load(at + 1);
+        }
         Some(ChunkedPosition { run, chunk, at })
     }
 
@@ -164,6 +171,7 @@ impl<V: Value> Chunked<V> {
                 position.run = runs.saturating_sub(1);
                 let chunks = self.runs[position.run].chunks.partition_point(is_before);
                 position.chunk = chunks.saturating_sub(1);
+                self.chunk(position).into_iter().for_each(|chunk| chunk.load(chunk.len()));
             }
         }
         let found = self.runs[position.run].chunks[position.chunk].search(name);
@@ -182,6 +190,11 @@ impl<V: Value> Chunked<V> {
         next.find(|next| self.chunk(*next).is_some())
     }
 
+    /// Whether a position is in the first chunk or in the last one.
+    fn is_at_end(&self, position: ChunkedPosition) -> bool {
+        (position.run, position.chunk) == (0, 0) || self.next_chunk(position).is_none()
+    }
+
     fn chunk(&self, position: ChunkedPosition) -> Option<&SequenceChunk<V>> {
         self.runs.get(position.run)?.chunks.get(position.chunk)
     }
@@ -189,28 +202,19 @@ impl<V: Value> Chunked<V> {
     /// Inserts a member that was written with `tag`. Returns false if it is too long.
     pub(in crate::collection) fn put(
         &mut self,
-        mut position: ChunkedPosition,
+        position: ChunkedPosition,
         tag: Tag,
         name: &[u8],
         bytes: &[u8],
     ) -> bool {
-        let has_room = |position: &ChunkedPosition| {
-            self.chunk(*position).is_some_and(|SequenceChunk { members, unpacked, .. }| {
-                unpacked.is_none()
-                    && members.len() < CHUNK_MEMBERS
-                    && members.heap_bytes() + bytes.len() <= CHUNK_BYTES
-                    && members.has_room_for(tag.replica)
-            })
-        };
-        if has_room(&position) {
-            // The member fits into the chunk at its position.
-        } else if let Some(other) = self.in_neighbour(position).filter(has_room) {
-            position = other;
-        } else {
-            position = self.add_chunk(position, tag.stamp);
-        }
+        let with_room = |all: &Self, position| all.with_room(position, tag.replica, bytes.len());
+        let position = with_room(self, position).unwrap_or_else(|| {
+            let position = self.split_chunk(position);
+            with_room(self, position).unwrap_or_else(|| self.add_chunk(position, tag.stamp))
+        });
+        let expected = if self.is_at_end(position) { self.len } else { 0 };
         let chunk = &mut self.runs[position.run].chunks[position.chunk];
-        let is_in = chunk.members.put_at(tag, position.at, name, bytes);
+        let is_in = chunk.put(position.at, (tag, name, bytes), expected);
         match is_in {
             true => self.note_added(position, name, tag.stamp),
             false => self.drop_if_empty(position),
@@ -218,12 +222,33 @@ impl<V: Value> Chunked<V> {
         is_in
     }
 
+    /// The gap at `position` in a chunk that has room for a value of this writer and length.
+    fn with_room(
+        &self,
+        position: ChunkedPosition,
+        by: Replica,
+        len: usize,
+    ) -> Option<ChunkedPosition> {
+        let has_room = |position: &ChunkedPosition| {
+            self.chunk(*position).is_some_and(|chunk| {
+                chunk.unpacked.is_none()
+                    && chunk.len() < CHUNK_MEMBERS
+                    && chunk.used_bytes() + len <= CHUNK_BYTES
+                    && chunk.members.has_room_for(by)
+            })
+        };
+        Some(position).filter(has_room).or_else(|| self.in_neighbour(position).filter(has_room))
+    }
+
     /// Adds a member in a chunk of its own.
     #[cold]
     fn put_unpacked(&mut self, name: &[u8], member: Member<V>) {
         let stamp = member.max_stamp();
-        let position = self.add_chunk(self.position_of(name).0, stamp);
-        let chunk = &mut self.runs[position.run].chunks[position.chunk];
+        let position = self.split_chunk(self.position_of(name).0);
+        let position = self.add_chunk(position, stamp);
+        let run = &mut self.runs[position.run];
+        let chunk = &mut run.chunks[position.chunk];
+        (run.earliest, chunk.earliest) = (Stamp::NEVER, Stamp::NEVER);
         chunk.unpacked = Some(Box::new((Name::from_slice(name), member)));
         self.note_added(position, name, stamp);
     }
@@ -234,6 +259,7 @@ impl<V: Value> Chunked<V> {
         let chunk = &mut run.chunks[position.chunk];
         (chunk.len, chunk.latest) = (chunk.len + 1, chunk.latest.max(stamp));
         (run.len, run.latest) = (run.len + 1, run.latest.max(stamp));
+        (run.earliest, chunk.earliest) = (run.earliest.min(stamp), chunk.earliest.min(stamp));
         self.len += 1;
         if position.at == 0 {
             chunk.floor = Name::from_slice(name);
@@ -263,26 +289,38 @@ impl<V: Value> Chunked<V> {
         Some(ChunkedPosition { run, chunk, at: self.runs[run].chunks[chunk].len() })
     }
 
-    /// Inserts an empty chunk at `position`, splitting the chunk there if necessary. Returns the
-    /// position of the new chunk.
-    fn add_chunk(&mut self, position: ChunkedPosition, created: Stamp) -> ChunkedPosition {
-        let ChunkedPosition { mut run, mut chunk, at } = position;
-        if let Some(parted) = self.runs.get_mut(run)
-            && let Some(left) = parted.chunks.get_mut(chunk)
-            && at > 0
-        {
-            let right = SequenceChunk::of(left.latest, left.members.split_off(at));
-            left.len -= right.len;
-            chunk += 1;
-            if right.len > 0 {
-                parted.chunks.insert(chunk, right);
-            }
+    /// Frees the unused bytes of the chunk at `position`, and splits it if the position is between
+    /// two of its members. Returns the same gap.
+    fn split_chunk(&mut self, position: ChunkedPosition) -> ChunkedPosition {
+        let ChunkedPosition { run, chunk, at } = position;
+        let Some(parted) = self.runs.get_mut(run) else { return position };
+        let left = &mut parted.chunks[chunk];
+        left.trim();
+        if !(1..left.len()).contains(&at) {
+            return position;
         }
+        let right = SequenceChunk::of((left.earliest, left.latest), left.members.split_off(at));
+        left.len -= right.len;
+        parted.chunks.insert(chunk + 1, right);
+        if parted.chunks.len() <= RUN_CHUNKS {
+            return position;
+        }
+        let second = ChunkRun::of(parted.chunks.split_off(RUN_CHUNKS / 2));
+        parted.len -= second.len;
+        self.runs.insert(run + 1, second);
+        let in_second = chunk.checked_sub(RUN_CHUNKS / 2);
+        in_second.map_or(position, |chunk| ChunkedPosition { run: run + 1, chunk, at })
+    }
+
+    /// Inserts an empty chunk at `position`, which is at an end of its chunk. Returns the position
+    /// of the new chunk.
+    fn add_chunk(&mut self, position: ChunkedPosition, created: Stamp) -> ChunkedPosition {
+        let (mut run, mut chunk) = (position.run, position.chunk + usize::from(position.at > 0));
         if self.runs.get(run).is_none_or(|run| run.chunks.len() >= RUN_CHUNKS) {
             (run, chunk) = self.add_run(run, chunk);
         }
         let members = Packed::new(created, false);
-        self.runs[run].chunks.insert(chunk, SequenceChunk::of(created, members));
+        self.runs[run].chunks.insert(chunk, SequenceChunk::of((created, created), members));
         ChunkedPosition { run, chunk, at: 0 }
     }
 
@@ -314,10 +352,16 @@ impl<V: Value> Chunked<V> {
 
     /// Removes the member at a position.
     pub(in crate::collection) fn take(&mut self, position: ChunkedPosition) {
+        self.take_several(position, 1);
+    }
+
+    /// Removes consecutive members of one chunk.
+    fn take_several(&mut self, position: ChunkedPosition, count: usize) {
+        let is_at_end = self.is_at_end(position);
         let run = &mut self.runs[position.run];
-        run.chunks[position.chunk].remove(position.at);
-        run.len -= 1;
-        self.len -= 1;
+        run.chunks[position.chunk].remove(position.at..position.at + count, is_at_end);
+        run.len -= count;
+        self.len -= count;
         self.drop_if_empty(position);
     }
 
@@ -336,6 +380,7 @@ impl<V: Value> ChunkRun<V> {
     fn of(chunks: VecDeque<SequenceChunk<V>>) -> ChunkRun<V> {
         ChunkRun {
             len: chunks.iter().map(SequenceChunk::len).sum(),
+            earliest: chunks.iter().map(|chunk| chunk.earliest).min().unwrap_or(Stamp(u64::MAX)),
             latest: chunks.iter().map(|chunk| chunk.latest).max().unwrap_or_default(),
             chunks,
         }

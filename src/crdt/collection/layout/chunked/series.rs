@@ -10,9 +10,11 @@ use headcount_base::{Name, Replica, Stamp};
 /// All live members of a sequence, in the order of their names.
 #[derive(Clone, Debug)]
 pub struct ChunkedSeries<V> {
-    all: Chunked<V>,
+    pub(super) all: Chunked<V>,
     /// A lower bound of the stamps of each writer.
-    earliest: ReplicaMap<Stamp>,
+    pub(super) earliest: ReplicaMap<Stamp>,
+    /// No name is higher, so an element that is pushed on the right needs no search.
+    ceiling: Name,
     finger: Finger,
 }
 
@@ -20,7 +22,8 @@ impl<V> Default for ChunkedSeries<V> {
     fn default() -> Self {
         let (created, runs) = Default::default();
         let all = Chunked { created, len: 0, runs, tracking: None, removals: 0 };
-        ChunkedSeries { all, earliest: ReplicaMap::default(), finger: Finger::default() }
+        let (earliest, ceiling, finger) = Default::default();
+        ChunkedSeries { all, earliest, ceiling, finger }
     }
 }
 
@@ -34,7 +37,30 @@ impl<V> ChunkedSeries<V> {
 impl<V: Value> ChunkedSeries<V> {
     /// The position at which a name is or belongs, and whether the sequence has that member.
     fn search(&self, name: &[u8]) -> (ChunkedPosition, bool) {
-        self.finger.search(&self.all, name)
+        match *name > *self.ceiling {
+            true => (self.all.end(), false),
+            false => self.finger.search(&self.all, name),
+        }
+    }
+
+    pub(super) fn clear_if_empty(&mut self) {
+        if self.all.len == 0 {
+            *self = ChunkedSeries::default();
+        }
+    }
+}
+
+impl<V: Value + AsRef<[u8]>> ChunkedSeries<V> {
+    /// Adds a new member at the position that a search has found.
+    fn insert(&mut self, position: ChunkedPosition, name: &[u8], member: &Member<V>) {
+        member.dots().iter().for_each(|dot| note_stamp(&mut self.earliest, dot.replica, dot.stamp));
+        let put = |tag| self.all.put(position, tag, name, member.value.as_ref());
+        if !member.only_tag().is_some_and(put) {
+            self.all.put_unpacked(name, member.clone());
+        }
+        if *name > *self.ceiling {
+            self.ceiling = Name::from_slice(name);
+        }
     }
 }
 
@@ -67,11 +93,13 @@ impl<V: Value + AsRef<[u8]>> Series<V> for ChunkedSeries<V> {
             self.all.take(position);
             position = self.search(name).0;
         }
-        member.dots().iter().for_each(|dot| note_stamp(&mut self.earliest, dot.replica, dot.stamp));
-        let put = |tag| self.all.put(position, tag, name, member.value.as_ref());
-        if !member.only_tag().is_some_and(put) {
-            self.all.put_unpacked(name, member);
-        }
+        self.insert(position, name, &member);
+    }
+
+    fn put_later(&mut self, name: &[u8], member: &Member<V>, _: impl FnOnce(&Member<V>)) -> bool {
+        let (position, false) = self.search(name) else { return false };
+        self.insert(position, name, member);
+        true
     }
 
     fn adopt(&mut self, packed: &Packed<V>) -> bool {
@@ -83,7 +111,9 @@ impl<V: Value + AsRef<[u8]>> Series<V> for ChunkedSeries<V> {
             latest = latest.max(dot.stamp);
         }
         if !packed.is_empty() {
-            let chunk = SequenceChunk::of(latest, packed.clone());
+            let first = earliest.tags().map(|tag| tag.stamp).min().unwrap_or_default();
+            let chunk = SequenceChunk::of((first, latest), packed.clone());
+            self.ceiling = chunk.name_at(packed.len() - 1).unwrap_or_default();
             self.all.runs = [ChunkRun::of([chunk].into())].into();
             (self.all.len, self.earliest) = (packed.len(), earliest);
         }
@@ -94,9 +124,7 @@ impl<V: Value + AsRef<[u8]>> Series<V> for ChunkedSeries<V> {
         if let (position, true) = self.search(name) {
             self.all.take(position);
         }
-        if self.all.len == 0 {
-            *self = ChunkedSeries::default();
-        }
+        self.clear_if_empty();
     }
 
     fn iter(&self) -> impl Iterator<Item = (Name, Member<V>)> {
@@ -114,6 +142,14 @@ impl<V: Value + AsRef<[u8]>> Series<V> for ChunkedSeries<V> {
         unpacked.map(|(name, _)| name.clone()).collect()
     }
 
+    fn take_covered(
+        &mut self,
+        vector: &ReplicaMap<Stamp>,
+        taken: impl FnMut(&[u8], &Member<V>),
+    ) -> bool {
+        self.covered_by(vector).map(|covered| self.take_all(&covered, taken)).is_some()
+    }
+
     fn may_have_covered(&self, vector: &ReplicaMap<Stamp>) -> bool {
         self.earliest.iter().any(|(writer, earliest)| vector.get(writer) >= Some(earliest))
     }
@@ -122,12 +158,8 @@ impl<V: Value + AsRef<[u8]>> Series<V> for ChunkedSeries<V> {
         if !self.may_have_covered(vector) {
             return false;
         }
-        let is_covered = |chunk: &SequenceChunk<V>| {
-            let covers = |writer: &Replica| vector.get(*writer) >= Some(&chunk.latest);
-            chunk.unpacked.is_none() && chunk.members.header().replicas.iter().all(covers)
-        };
         for run in &mut self.all.runs {
-            run.chunks.retain(|chunk| !is_covered(chunk));
+            run.chunks.retain(|chunk| !chunk.is_covered_by(vector));
             *run = ChunkRun::of(std::mem::take(&mut run.chunks));
         }
         self.all.runs.retain(|run| run.len > 0);
@@ -146,6 +178,12 @@ impl<V: Value + AsRef<[u8]>> Series<V> for ChunkedSeries<V> {
 
     fn value_bytes(&self) -> usize {
         self.all.values(0..self.all.len).map(<[u8]>::len).sum()
+    }
+
+    #[inline]
+    fn load(&self) {
+        self.earliest.load();
+        self.all.chunks().take(1).for_each(|first| first.load(first.len()));
     }
 
     fn heap_bytes(&self) -> usize {

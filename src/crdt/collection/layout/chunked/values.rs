@@ -51,7 +51,7 @@ impl<'l, V: Value + AsRef<[u8]>> ChunkedValues<'l, V> {
         if self.left.len() >= chunk.len()
             && let Some(next) = self.next_chunk.and_then(|next| self.all.chunk(next))
         {
-            next.members.load();
+            next.load(next.len());
         }
         chunk.unpacked_value().or_else(|| {
             self.front = chunk.members.records();

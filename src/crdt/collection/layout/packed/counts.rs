@@ -16,7 +16,7 @@ impl Packed<Field> {
         (by, stamp): (u16, Stamp),
         edit: impl FnOnce(&PackedCount) -> Option<PlainCell>,
     ) -> Option<PackedCount> {
-        let (Found { record, span, .. }, base) = (self.locate(name).ok()?, self.created());
+        let (Found { record, span, .. }, base) = (self.locate(name).ok()?, self.base());
         let known = record.count_of(by, base)?;
         let new = NewCount::of(stamp, edit(&known)?, base)?;
         if known.overwrite(&mut self.block[span.clone()], new).is_none() {

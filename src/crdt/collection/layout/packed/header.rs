@@ -4,13 +4,13 @@
 //! |---|---|
 //! | 2 | number of replicas; the index of the one whose changes go to this node's batch log; and |
 //! | | the length of the other stamps: 0 if no changes have to be reported, else 1, 4, 6 or 8 |
-//! | 8 | stamp at which the key became a collection of this type |
+//! | 8 | the *base*: the stamp at which the key became a collection of this type |
 //! | 0 or 1 | if changes are reported, the position of the only changed member plus 1, or 0 |
 //! | 0–8 | stamp up to which the changes of that replica were drained |
 //! | 2–10 each | the replicas: a [`ReplicaIndex`], and the stamp up to which all dots are known |
 //! | 0 or 6 | with the flag [`DEADLINES`], a time before which no member expires |
 //!
-//! The short stamps are offsets from the creation stamp, so each takes one byte in a collection
+//! The short stamps are offsets from the base, so each takes one byte in a collection
 //! that was written once. They are widened when a later stamp does not fit.
 
 use super::super::body::PackedHeader;
@@ -36,7 +36,7 @@ const BY_SHIFT: u32 = 6;
 const NO_REPLICA: usize = REPLICAS_MAX;
 const LENGTH_SHIFT: u32 = 4;
 
-/// Stamps of this length are absolute, not offsets from the creation stamp.
+/// Stamps of this length are absolute, not offsets from the base.
 const ABSOLUTE: usize = 8;
 
 const EXPIRY_BYTES: usize = 6;
@@ -63,9 +63,10 @@ impl<V: Value> Packed<V> {
         Packed { block, values: PhantomData }
     }
 
-    /// The stamp at which the key became a collection of this type.
+    /// The stamp to which all others are relative. It is the creation stamp, unless the collection
+    /// has been deleted and created again in this block.
     #[inline(always)]
-    pub(crate) fn created(&self) -> Stamp {
+    pub(in crate::collection) fn base(&self) -> Stamp {
         let bytes = self.block.get(CREATED..).and_then(|bytes| bytes.first_chunk());
         Stamp(bytes.map_or(0, |bytes| u64::from_le_bytes(*bytes)))
     }
@@ -187,7 +188,7 @@ impl<V: Value> Packed<V> {
     pub(in crate::collection) fn header(&self) -> PackedHeader {
         let mut replicas = SmallVec::new();
         self.each_replica().for_each(|replica| replicas.push(replica));
-        PackedHeader { base: self.created(), replicas, order: None }
+        PackedHeader { base: self.base(), replicas, order: None }
     }
 
     /// The earliest time at which a member may expire. It is too early after a deadline was
@@ -233,6 +234,13 @@ impl<V: Value> Packed<V> {
     /// The offset of the first record in the block.
     #[inline(always)]
     pub(in crate::collection) fn records_at(&self) -> usize {
+        let at = self.resets_at();
+        at + self.resets_len(at)
+    }
+
+    /// The offset after the header.
+    #[inline(always)]
+    pub(super) fn resets_at(&self) -> usize {
         self.expiry_at() + if self.has_deadlines() { EXPIRY_BYTES } else { 0 }
     }
 
@@ -262,7 +270,7 @@ impl<V: Value> Packed<V> {
 
     /// Reads a number of `len` bytes, at most 8.
     #[inline(always)]
-    fn number_at(&self, at: usize, len: usize) -> u64 {
+    pub(super) fn number_at(&self, at: usize, len: usize) -> u64 {
         let rest = self.block.get(at..).unwrap_or_default();
         match rest.first_chunk() {
             Some(word) if len > 0 => u64::from_le_bytes(*word) & u64::MAX >> (64 - 8 * len),
@@ -276,7 +284,7 @@ impl<V: Value> Packed<V> {
         match self.number_at(at, len) {
             0 => Stamp::NEVER,
             absolute if len == ABSOLUTE => Stamp(absolute),
-            later => Stamp(self.created().0 + later - 1),
+            later => Stamp(self.base().0 + later - 1),
         }
     }
 
@@ -284,10 +292,10 @@ impl<V: Value> Packed<V> {
     /// does not fit.
     #[inline(always)]
     fn put_stamp(&mut self, at: impl Fn(&Packed<V>) -> usize, stamp: Stamp) {
-        let created = self.created();
+        let base = self.base();
         let later = match stamp {
             Stamp::NEVER => Some(0),
-            stamp => stamp.0.checked_sub(created.0).and_then(|later| later.checked_add(1)),
+            stamp => stamp.0.checked_sub(base.0).and_then(|later| later.checked_add(1)),
         };
         let needed = match later {
             Some(0..0x100) => 1,

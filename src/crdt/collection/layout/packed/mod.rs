@@ -1,14 +1,15 @@
 //! Small collections in one block of memory.
 //!
 //! Most sets and hashes have a handful of members. A table, an index and the tracking of changes
-//! would take ten times the memory of these members. A [`Packed`] collection has no tombstones, and
-//! everything else that the full form holds can be computed from its block:
+//! would take ten times the memory of these members. Everything that the full form holds can be
+//! computed from the block of a [`Packed`] collection:
 //!
 //! | bytes | contents |
 //! |---|---|
 //! | 1 | number of members |
-//! | 1 | flags: [`SPARE`], [`DEADLINES`], [`REWRITTEN`]; and [`REMOVALS`] |
+//! | 1 | flags: [`SPARE`], [`DEADLINES`], [`REWRITTEN`], [`RESETS`]; and [`REMOVALS`] |
 //! | 10 or more | stamps and replicas ([`header`]) |
+//! | 0, or 21 or more | in a map, what removals have left ([`resets`]) |
 //! | | the members, in the order of their positions ([`record`](super::record)) |
 //! | 0–16 | spare bytes, after a record has become shorter |
 //!
@@ -16,18 +17,20 @@
 //!
 //! A collection leaves this form if it grows beyond 128 members (a stream beyond 32), if a member
 //! is longer than about 200 bytes, or if a list is longer than 8 kB in all. It also leaves the form
-//! while it has a tombstone or a causal gap, or if more than 63 replicas have written it. Members
-//! are found by a linear search, which is faster than a table for so few. Those of a sorted set
-//! are stored in the order of their ranks ([`ranked`]).
+//! while it has a causal gap or tombstones that do not fit, or if more than 63 replicas have
+//! written it. Members are found by a linear search, which is faster than a table for so few. Those
+//! of a sorted set are stored in the order of their ranks ([`ranked`]).
 
 mod counts;
 mod header;
 mod ranked;
 mod records;
+mod resets;
 mod sequence;
 
 pub(in crate::collection) use header::REPLICAS_MAX;
 pub(in crate::collection) use records::Found;
+pub(in crate::collection) use resets::{TOMBSTONES_MAX, TombstoneCounts};
 
 use super::PackedValue;
 use super::record::{PackedRecord, PackedRecords};
@@ -50,13 +53,14 @@ const DEADLINES: u8 = 2;
 /// The flag that says that the next delta is the whole collection, as after a removal without a
 /// tombstone.
 pub(in crate::collection) const REWRITTEN: u8 = 4;
+/// The flag that says that the block has a section of [`resets`].
+const RESETS: u8 = 8;
 /// The bits that count the members removed without tombstones since the last delta, each of which
 /// the log records. When the count overflows, the collection is marked [`REWRITTEN`].
 pub(in crate::collection) const REMOVALS: u8 = 0xF0;
 pub(in crate::collection) const ONE_REMOVAL: u8 = 0x10;
 
-/// A small collection without tombstones, in one block of memory. An empty block is an empty
-/// collection.
+/// A small collection in one block of memory. An empty block is an empty collection.
 #[derive(Clone, Debug)]
 pub struct Packed<V> {
     block: SlimBytes,
@@ -90,7 +94,7 @@ impl<V: Value> Packed<V> {
     pub fn has_added(&self, name: &[u8], by: Replica) -> bool {
         let Some(index) = self.known_index_of(by) else { return false };
         let is_by = |record: PackedRecord<'_>| {
-            record.body().is_written_after(Stamp::NEVER, 1 << index, self.created())
+            record.body().is_written_after(Stamp::NEVER, 1 << index, self.base())
         };
         self.find(name).is_some_and(is_by)
     }
@@ -168,8 +172,7 @@ impl<V: Value> Packed<V> {
         if body.has_no_expiry() {
             return Expiry::NONE;
         }
-        body.only_dot(self.created())
-            .map_or_else(|| body.expiry::<V>(&self.header()), |it| it.expiry)
+        body.only_dot(self.base()).map_or_else(|| body.expiry::<V>(&self.header()), |it| it.expiry)
     }
 
     /// Adds the replicas of a member to the header. Returns `None` if that is full.

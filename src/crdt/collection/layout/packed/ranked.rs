@@ -98,9 +98,12 @@ impl<V: Value> Packed<V> {
         to
     }
 
-    /// Returns these `len` records in the order of their ranks.
-    pub(super) fn sorted(records: &[u8], len: usize) -> Vec<u8> {
+    /// Returns these `len` records in the order of their ranks, unless they are in that order.
+    pub(super) fn sorted(records: &[u8], len: usize) -> Option<Vec<u8>> {
         let offsets = RecordOffsets::of(records, 0, len);
+        if offsets.0[..len].iter().map(|at| ranked::<V>(records, *at)).is_sorted() {
+            return None;
+        }
         let mut order: Vec<_> =
             (0..len).map(|at| (ranked::<V>(records, offsets.0[at]), at)).collect();
         order.sort_unstable_by(|one, other| one.partial_cmp(other).unwrap_or(Ordering::Equal));
@@ -108,7 +111,7 @@ impl<V: Value> Packed<V> {
         for (_, at) in order {
             sorted.extend_from_slice(&records[offsets.span(at..at + 1)]);
         }
-        sorted
+        Some(sorted)
     }
 
     /// The offsets of the first `len` records.

@@ -1,8 +1,8 @@
 //! Finds, writes and removes the records of a packed collection.
 
-use super::super::body::PackedDot;
 #[cfg(doc)]
 use super::super::body::RecordBody;
+use super::super::body::{PackedDot, PackedHeader};
 use super::super::record::{self, PackedRecord, PackedRecords};
 use super::{BLOCK_BYTES_MAX, MEMBERS, Packed, SPARE};
 use crate::collection::{Member, Structured, Value};
@@ -22,41 +22,32 @@ pub(in crate::collection) struct Found<'a> {
 }
 
 impl<V: Value> Packed<V> {
-    /// Adds or changes a member, and returns its position if its record has changed. `edit` gets
-    /// the member and whether it exists. If `edit` returns `None` or the result cannot be packed,
-    /// the error is the edited member, and the records are unchanged.
+    /// Stores a member in place of the record in the byte range `Ok(span)`, which has this
+    /// `position`, or else as a new record. `header` is that of the block. Returns the member's
+    /// position if its record has changed. The outer `None` means that the member cannot be packed,
+    /// and that the records are unchanged.
     #[inline]
-    pub(in crate::collection) fn upsert(
+    pub(in crate::collection) fn put_member(
         &mut self,
-        name: &[u8],
-        edit: impl FnOnce(&mut Member<V>, bool) -> Option<()>,
-    ) -> Result<Option<usize>, Member<V>> {
-        let (mut header, found) = (self.header(), self.locate(name));
-        let mut member = found.as_ref().map(|it| it.record.member(&header)).unwrap_or_default();
-        let position = found.as_ref().map_or(self.len(), |it| it.position);
-        let mut span = found.map(|it| it.span);
-        let has_room = span.is_ok() || self.len() < V::PACKED_MAX;
-        if edit(&mut member, span.is_ok()).is_none() || !has_room {
-            return Err(member);
-        }
+        (mut span, position): (Result<Range<usize>, usize>, usize),
+        (name, member): (&[u8], &Member<V>),
+        header: &mut PackedHeader,
+    ) -> Option<Option<usize>> {
+        (span.is_ok() || self.len() < V::PACKED_MAX).then_some(())?;
         if member.dots().iter().any(|dot| header.index_of(dot.replica).is_none()) {
             // If the header has no room for a replica, packing the member fails below.
-            let _ = self.add_replicas_of(&member);
-            (header, span) = (self.header(), self.locate(name).map(|it| it.span));
+            let _ = self.add_replicas_of(member);
+            (*header, span) = (self.header(), self.locate(name).map(|it| it.span));
         }
         let mut record = Scratch::new();
-        if record::append(&mut record, name, &member, &header).is_none() {
-            return Err(member);
-        }
+        record::append(&mut record, name, member, header)?;
         if span.as_ref().is_ok_and(|span| self.block[span.clone()] == **record) {
-            return Ok(None);
+            return Some(None);
         }
-        if V::IS_SEQUENCE && self.block.len() + record.len() > BLOCK_BYTES_MAX {
-            return Err(member);
-        }
+        (!V::IS_SEQUENCE || self.block.len() + record.len() <= BLOCK_BYTES_MAX).then_some(())?;
         self.put_record(span, &record);
         self.note_deadline(member.deadline_ms());
-        Ok(Some(if Self::IS_RANKED { self.move_to_rank(position) } else { position }))
+        Some(Some(if Self::IS_RANKED { self.move_to_rank(position) } else { position }))
     }
 
     /// Removes a member and leaves no tombstone; returns whether it existed.
@@ -135,19 +126,22 @@ impl<V: Value> Packed<V> {
         let (Found { span, position, .. }, mut dot) = (self.locate(name).ok()?, Scratch::new());
         let check = |by, stamp: &[u8], is_last| check(self, by, stamp, is_last);
         let (len, old) =
-            record::renew(&self.block, span.start, &mut dot, (new, self.created()), check)?;
+            record::renew(&self.block, span.start, &mut dot, (new, self.base()), check)?;
         self.block[span.start] = len;
         self.put_record(Ok(old), &dot);
         Some(position)
     }
 
-    /// Gives a collection without members these `len` records.
+    /// Replaces all records by these `len` ones. The caller has to record their deadlines.
     pub(in crate::collection) fn fill(&mut self, records: &[u8], len: usize) {
-        match Self::IS_RANKED {
-            true => self.block.append(&Self::sorted(records, len)),
-            false => self.block.append(records),
+        let all = self.records_at()..self.block.len();
+        match Self::IS_RANKED.then(|| Self::sorted(records, len)).flatten() {
+            Some(sorted) => self.block.splice(all, &sorted),
+            None => self.block.splice(all, records),
         }
         self.block[MEMBERS] = len as u8;
+        self.lower_flags(SPARE);
+        self.put_only_changed(None);
     }
 
     /// Overwrites the record in the byte range `Ok(span)`, or inserts a record at the offset
@@ -158,20 +152,24 @@ impl<V: Value> Packed<V> {
         record: &[u8],
     ) {
         self.block[MEMBERS] += u8::from(span.is_err());
-        let span = span.unwrap_or_else(|at| at..at);
-        if span.len() == record.len() {
-            return self.block[span].copy_from_slice(record);
+        self.splice(span.unwrap_or_else(|at| at..at), record);
+    }
+
+    /// Replaces a range of the block, and uses or leaves spare bytes if it can.
+    pub(super) fn splice(&mut self, span: Range<usize>, bytes: &[u8]) {
+        if span.len() == bytes.len() {
+            return self.block[span].copy_from_slice(bytes);
         }
         let (end, size) = (self.end(), self.block.len());
-        let spare = size.checked_sub(end + record.len() - span.len());
+        let spare = size.checked_sub(end + bytes.len() - span.len());
         let most = if self.is_tracked() && !V::IS_SEQUENCE { SPARE_MAX } else { 0 };
         self.lower_flags(SPARE);
         let Some(spare) = spare.filter(|spare| *spare <= most) else {
             self.block.splice(end..size, &[]);
-            return self.block.splice(span, record);
+            return self.block.splice(span, bytes);
         };
-        self.block.copy_within(span.end..end, span.start + record.len());
-        self.block[span.start..][..record.len()].copy_from_slice(record);
+        self.block.copy_within(span.end..end, span.start + bytes.len());
+        self.block[span.start..][..bytes.len()].copy_from_slice(bytes);
         if spare > 0 {
             self.raise_flags(SPARE);
             self.block[size - 1] = spare as u8;
@@ -203,8 +201,7 @@ impl<V: Value> Packed<V> {
         is_all: bool,
     ) -> impl Iterator<Item = PackedRecord<'_>> {
         let is_sure = is_all || self.only_changed().is_some();
-        let (base, own) =
-            (self.created(), if is_sure { 0 } else { self.indexes_of(drained.replica) });
+        let (base, own) = (self.base(), if is_sure { 0 } else { self.indexes_of(drained.replica) });
         let records = if is_all { self.records() } else { self.maybe_changed() };
         records.filter(move |it| is_sure || it.body().is_written_after(drained.stamp, own, base))
     }

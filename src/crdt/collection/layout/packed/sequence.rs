@@ -23,10 +23,16 @@ impl<V: Value> Ordered for Packed<V> {
 }
 
 impl<V: Value> Packed<V> {
+    /// The whole block, for a caller that prefetches it.
+    #[inline]
+    pub(in crate::collection) fn block(&self) -> &[u8] {
+        &self.block
+    }
+
     /// The tag of the latest dot in a record.
     #[inline]
-    fn tag_of(&self, record: PackedRecord<'_>) -> Tag {
-        match record.body().only_dot(self.created()) {
+    pub(in crate::collection) fn tag_of(&self, record: PackedRecord<'_>) -> Tag {
+        match record.body().only_dot(self.base()) {
             Some(dot) => Tag::new(dot.stamp, self.replica(dot.by.into())),
             None => record.body().latest(&self.header()),
         }
@@ -104,14 +110,25 @@ impl<V: Value> Packed<V> {
         name: &[u8],
         bytes: &[u8],
     ) -> bool {
-        let Some(by) = self.index_of(tag.replica) else { return false };
-        let mut short = Scratch::new();
-        position::shorten(name, tag, &mut short);
-        let dot = PackedDot { by: by as u16, stamp: tag.stamp, expiry: crate::Expiry::NONE };
-        let Some(record) = self.simple_record(&short, dot, bytes) else { return false };
+        let Some(record) = self.record_for(tag, name, bytes) else { return false };
         let next = (index < self.len()).then(|| self.span_of(index)).flatten();
         self.put_record(Err(next.map_or(self.block.len(), |span| span.start)), &record);
         true
+    }
+
+    /// The record of a member that was written with `tag`, whose replica is added to the header.
+    /// Returns `None` if the member cannot be packed.
+    pub(in crate::collection) fn record_for(
+        &mut self,
+        tag: Tag,
+        name: &[u8],
+        bytes: &[u8],
+    ) -> Option<Scratch> {
+        let by = self.index_of(tag.replica)?;
+        let mut short = Scratch::new();
+        position::shorten(name, tag, &mut short);
+        let dot = PackedDot { by: by as u16, stamp: tag.stamp, expiry: crate::Expiry::NONE };
+        self.simple_record(&short, dot, bytes)
     }
 
     /// The record of a member with a single dot and a value of kind 0; `None` if it is too long.
@@ -119,7 +136,7 @@ impl<V: Value> Packed<V> {
     fn simple_record(&self, name: &[u8], dot: PackedDot, bytes: &[u8]) -> Option<Scratch> {
         let mut record = Scratch::new();
         record::append_with::<V, _>(&mut record, name, |out| {
-            dot.append_only(out, self.created());
+            dot.append_only(out, self.base());
             out.extend_from_slice(bytes);
             Some(())
         })?;
@@ -137,10 +154,43 @@ impl<V: Value> Packed<V> {
         Packed { block: SlimBytes::new(right.into()), values: PhantomData }
     }
 
+    /// Replaces the members at these indexes by a record, or by nothing, within the block. Only its
+    /// first `used` bytes are in use, and the record must fit. Returns their new number.
+    pub(in crate::collection) fn splice_within(
+        &mut self,
+        indexes: Range<usize>,
+        record: Option<&[u8]>,
+        used: usize,
+    ) -> usize {
+        let (mut span, mut removed) = (used..used, 0);
+        if indexes.start < self.len() {
+            let mut records = self.records();
+            records.by_ref().take(indexes.start).for_each(drop);
+            span.start = records.at;
+            removed = records.by_ref().take(indexes.len()).count();
+            span.end = records.at;
+        }
+        self.block[MEMBERS] = (self.len() - removed + usize::from(record.is_some())) as u8;
+        let record = record.unwrap_or_default();
+        let end = span.start + record.len();
+        self.block.copy_within(span.end..used, end);
+        self.block[span.start..end].copy_from_slice(record);
+        end + used - span.end
+    }
+
+    /// Adds or removes unused bytes at the end of the block. Only [`Packed::splice_within`] may
+    /// change the records of a block that has any.
+    pub(in crate::collection) fn resize_block(&mut self, len: usize) {
+        let mut bytes = std::mem::take(&mut self.block).into_box().into_vec();
+        bytes.reserve_exact(len.saturating_sub(bytes.len()));
+        bytes.resize(len, 0);
+        self.block = SlimBytes::new(bytes.into());
+    }
+
     /// The latest stamp that `me` has written.
     pub(in crate::collection) fn latest_of(&self, me: Replica) -> Stamp {
         let own = self.indexes_of(me);
-        let dots = self.records().flat_map(|record| record.body().dots(self.created()));
+        let dots = self.records().flat_map(|record| record.body().dots(self.base()));
         dots.filter(|dot| own & 1 << dot.by != 0).map(|dot| dot.stamp).max().unwrap_or_default()
     }
 

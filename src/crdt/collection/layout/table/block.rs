@@ -6,8 +6,8 @@ use super::super::body::{self, PackedDot, PackedHeader};
 use super::super::counts::{NewCount, PackedCount, ROOM};
 use super::super::record::{self, PackedRecord, PackedRecords, part_at};
 use super::super::{PackedValue, Unpacker};
-use crate::collection::Value;
 use crate::collection::member::Member;
+use crate::collection::{Structured, Value};
 use either::Either::{self, Left, Right};
 use headcount_base::hash::hash_name;
 use headcount_base::{Name, Scratch, SlimBox, SlimBytes, Stamp, Tag, prefetch};
@@ -18,17 +18,20 @@ use std::ops::Range;
 /// whenever their block changes.
 const RECORD_MAX: usize = 1 << 10;
 /// The bits that count the members of a block, which has a few thousand at worst.
-const LEN_BITS: u32 = 20;
+const LEN_BITS: u32 = 19;
+/// The bit that says that some record may be partly reset.
+const MAY_HAVE_RESETS: u32 = 1 << LEN_BITS;
+const TIME_SHIFT: u32 = LEN_BITS + 1;
 /// The number of times that a block can tell apart.
-pub(super) const TIMES: u64 = 1 << (u32::BITS - LEN_BITS);
+pub(super) const TIMES: u64 = 1 << (u32::BITS - TIME_SHIFT);
 
 /// One bucket of a member table. Nearly all of its members are records in one allocation.
 #[derive(Clone, Debug, Default)]
 pub(super) struct MemberBlock<V> {
     records: SlimBytes,
-    /// The members that have no record, because they are very long or partly reset.
+    /// The members that have no record, because they are very long or have no packed form.
     others: Option<SlimBox<Vec<Unpacked<V>>>>,
-    /// The number of members, and in the bits above it [`MemberBlock::written`].
+    /// The number of members, and above it [`MAY_HAVE_RESETS`] and [`MemberBlock::written`].
     counts: u32,
 }
 
@@ -108,12 +111,15 @@ impl<'a, V: Value> MemberRef<'a, V> {
     /// Visits the tags of all dots, without decoding the value.
     pub(crate) fn for_each_tag(self, mut visit: impl FnMut(Tag)) {
         match self {
-            MemberRef::Packed(record, header) => {
-                let dots = record.body().dots(header.base);
-                dots.for_each(|dot| visit(Tag::new(dot.stamp, header.replica(dot.by))));
-            }
+            MemberRef::Packed(record, header) => record.body().for_each_tag(header, visit),
             MemberRef::Unpacked(other) => other.member.dots().iter().for_each(|it| visit(it.tag())),
         }
+    }
+
+    /// Whether the member is a record with dead dots or a partly reset value.
+    #[inline]
+    pub(crate) fn has_packed_resets(self) -> bool {
+        matches!(self, MemberRef::Packed(record, _) if record.body().has_resets())
     }
 
     pub(super) fn copied(self) -> (Name, Member<V>) {
@@ -187,11 +193,11 @@ impl<V: Value> MemberBlock<V> {
 
     /// The time of the table at the last write to this block, modulo [`TIMES`] (see `stamps`).
     pub(super) fn written(&self) -> u64 {
-        (self.counts >> LEN_BITS).into()
+        (self.counts >> TIME_SHIFT).into()
     }
 
     pub(super) fn set_written(&mut self, time: u64) {
-        self.counts = (time as u32) << LEN_BITS | self.len() as u32;
+        self.counts = (time as u32) << TIME_SHIFT | (self.counts % (1 << TIME_SHIFT));
     }
 
     pub(crate) fn get<'a>(
@@ -230,8 +236,9 @@ impl<V: Value> MemberBlock<V> {
 
     /// A block with copies of these records.
     pub(super) fn of_records(records: PackedRecords<'_>) -> MemberBlock<V> {
-        let (mut bytes, counts, mut at) = (Scratch::new(), records.len() as u32, records.at);
-        for _ in 0..counts {
+        let (mut bytes, mut at) = (Scratch::new(), records.at);
+        let counts = records.len() as u32 | MAY_HAVE_RESETS;
+        for _ in 0..records.len() {
             let (record, end) = PackedRecord::at(records.block, at);
             bytes.push(hash_byte(hash_name(record.name())));
             bytes.extend_from_slice(&records.block[at..end]);
@@ -254,6 +261,9 @@ impl<V: Value> MemberBlock<V> {
             member.value.for_each_writer(&mut |writer| _ = header.index_for(writer));
             (header.replicas.len() > before).then(|| encode(hash, name, &member, header))?
         });
+        if V::IS_MAP && member.packs_resets() {
+            self.counts |= MAY_HAVE_RESETS;
+        }
         if let (Some(record), BlockPosition::Record(span)) = (&record, position) {
             return self.records.splice(span.clone(), record);
         }
@@ -335,6 +345,7 @@ impl<V: Value> MemberBlock<V> {
             at = end;
         }
         self.counts -= out.counts;
+        out.counts |= self.counts & MAY_HAVE_RESETS;
         out.set_written(self.written());
         self.records = SlimBytes::new(kept.into());
         out.records = SlimBytes::new(out_records.into());
@@ -352,6 +363,7 @@ impl<V: Value> MemberBlock<V> {
     /// Adds the members of another block.
     pub(crate) fn join(&mut self, other: MemberBlock<V>) {
         self.counts += other.len() as u32;
+        self.counts |= other.counts & MAY_HAVE_RESETS;
         self.records.append(&other.records);
         self.join_others(other.others.map(|others| *others.into_box()).unwrap_or_default());
     }
@@ -364,11 +376,25 @@ impl<V: Value> MemberBlock<V> {
         self.others.get_or_insert_with(|| SlimBox::new(Vec::with_capacity(1))).push(other);
     }
 
-    /// Removes and returns the members that are not stored as records.
-    pub(crate) fn take_others(&mut self) -> impl Iterator<Item = (Name, Member<V>)> + use<V> {
+    /// Implements [`MemberTable::edit_partly_reset`](super::MemberTable::edit_partly_reset).
+    pub(super) fn edit_partly_reset(
+        &mut self,
+        header: &mut PackedHeader,
+        edit: impl Fn(&mut Member<V>),
+    ) {
+        if self.counts & MAY_HAVE_RESETS == 0 && self.others.is_none() {
+            return;
+        }
         let others = self.others.take().map(|others| *others.into_box()).unwrap_or_default();
-        self.counts -= others.len() as u32;
-        others.into_iter().map(|other| (other.name, other.member))
+        self.counts = (self.counts - others.len() as u32) & !MAY_HAVE_RESETS;
+        let records = self.iter(header).filter(|it| it.has_packed_resets());
+        let records: Vec<_> = records.map(MemberRef::copied).collect();
+        let others = others.into_iter().map(|other| (other.name, other.member));
+        for (name, mut member) in records.into_iter().chain(others) {
+            edit(&mut member);
+            let hash = hash_name(&name);
+            self.put(&self.find(hash, |known| *known == *name), hash, &name, member, header);
+        }
     }
 
     /// The heap bytes of the block, without those of unpacked names and values.
@@ -389,14 +415,15 @@ fn hash_byte(hash: u64) -> u8 {
 }
 
 /// Encodes the hash byte and the record of a member. Returns `None` if the record would be too
-/// long, or if the member has a dead dot or a value without a packed form.
+/// long, or if the member has no packed form.
 fn encode<V: Value>(
     hash: u64,
     name: &[u8],
     member: &Member<V>,
     header: &mut PackedHeader,
 ) -> Option<Scratch> {
-    for dot in member.dots().iter().filter(|dot| dot.is_live()) {
+    for dot in member.dots().iter().filter(|it| it.is_live() || V::IS_MAP && it.is_plain_removal())
+    {
         header.index_for(dot.replica)?;
     }
     let mut out = Scratch::new();

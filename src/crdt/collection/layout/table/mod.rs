@@ -25,6 +25,7 @@ use headcount_base::hash::hash_name;
 use headcount_base::{Name, prefetch};
 pub(crate) use scan::scan_position;
 use smallvec::SmallVec;
+use std::sync::OnceLock;
 pub(in crate::collection) use stripes::{StripedTable, TableStripe};
 
 /// The average number of members in a block. More would save memory, but a search reads half a
@@ -49,6 +50,8 @@ pub(crate) struct MemberTable<V> {
     longest: usize,
     header: PackedHeader,
     bounds: Option<Box<stamps::StampBounds>>,
+    /// The names that a reader has picked from all names. Adding a member discards them.
+    pub(in crate::collection) picked: OnceLock<Box<SmallVec<Name, 1>>>,
 }
 
 /// The location at which a member is or would be stored. Any change of the table invalidates it.
@@ -99,7 +102,7 @@ impl<V: Value> MemberTable<V> {
             return MemberTable::default();
         }
         blocks.push(MemberBlock::of_records(records));
-        MemberTable { blocks, len, longest: len, header, bounds: None }
+        MemberTable { blocks, len, longest: len, header, bounds: None, picked: OnceLock::new() }
     }
 
     /// The stamp and the replicas to which the records refer.
@@ -204,6 +207,7 @@ impl<V: Value> MemberTable<V> {
         }
         if let BlockPosition::Absent = position {
             self.len += 1;
+            self.picked.take();
             self.grow();
             block = self.block_of(hash);
         }
@@ -277,18 +281,7 @@ impl<V: Value> MemberTable<V> {
 
     /// Applies `edit` to every member that may be partly reset.
     pub(crate) fn edit_partly_reset(&mut self, edit: impl Fn(&mut Member<V>)) {
-        for block in self.blocks.iter_mut() {
-            for (name, mut member) in block.take_others() {
-                edit(&mut member);
-                block.put(
-                    &BlockPosition::Absent,
-                    hash_name(&name),
-                    &name,
-                    member,
-                    &mut self.header,
-                );
-            }
-        }
+        self.blocks.iter_mut().for_each(|block| block.edit_partly_reset(&mut self.header, &edit));
     }
 
     /// The heap bytes of the table, estimated from its first blocks and members.
