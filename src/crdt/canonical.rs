@@ -143,6 +143,13 @@ impl CanonicalForm {
     }
 }
 
+/// Continues a hash with a tag. The result is not 0.
+#[inline]
+pub(crate) fn hash_with_tag(hash: u64, Tag { stamp, replica }: Tag) -> u64 {
+    let words = [stamp.0, u64::from(replica.node) << 32 | u64::from(replica.epoch)];
+    xxh3_64_with_seed(words.map(u64::to_le_bytes).as_flattened(), hash).max(1)
+}
+
 /// Adds a tag to a hash, in the same way in every process.
 pub(super) fn hash_tag(hasher: &mut Xxh3Default, tag: Tag) {
     hasher.update(&tag.stamp.0.to_le_bytes());

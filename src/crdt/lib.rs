@@ -86,7 +86,7 @@ pub use list::{End, List, ListElement, ListWriter, LongList, Side};
 pub use list_view::ListView;
 pub use local_contribution::{LocalContribution, LocalFloat, LocalScore};
 pub use members::{CollectedMembers, FullMembers, Members};
-pub(crate) use overlay::{BitOverlay, Overlays, Raised, RegisterOverlay};
+pub(crate) use overlay::{BitOverlay, Overlays, Raised, RegisterOverlay, WrittenCells};
 pub use overlay::{CellKind, Overlay};
 pub use plain::{Plain, PlainCell};
 pub use position::position_stamp;

@@ -222,7 +222,7 @@ impl<V: Value> Compact<V> {
     }
 
     /// Packs a collection that has no tombstones. Finding out whether tombstones fit takes too long
-    /// for every drain and merge, so that waits for [`Members::shrink`] after garbage collection.
+    /// for every command and drain, so that waits for the next merge or garbage collection.
     pub(super) fn pack_if_clean(&mut self) {
         if matches!(self, Compact::Full(full) if !full.has_tombstones()) {
             self.shrink();

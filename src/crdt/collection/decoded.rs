@@ -7,6 +7,7 @@ use super::member::Member;
 use super::tracking::{DeltaTracking, DotRange, digest_of};
 use super::wire::CollectionHead;
 use super::{Collection, Compact, Series, Structured, Value};
+use crate::Members;
 use crate::{ReplicaMap, Tombstones};
 use either::Either::Left;
 use headcount_base::codec::Malformed;
@@ -169,7 +170,7 @@ impl<V: Value> Compact<V> {
         };
         has_changed |= before.is_none() || live(full) != before;
         let needs_forwarding = has_peers && full.needs_forwarding();
-        self.pack_if_clean();
+        self.shrink();
         Merged { is_contiguous, has_changed, needs_forwarding }
     }
 }

@@ -82,7 +82,6 @@ pub use scan::{CausalContext, MemberCursor, MemberScan, MemberVisitor, ScanBudge
 pub use sequence::{Ordered, Sequence};
 pub use structure::Structure;
 use structure::Structured;
-pub(crate) use tracking::hash_tag;
 pub use value::{Index, Value};
 pub use view::MembersView;
 

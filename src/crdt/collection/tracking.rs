@@ -10,6 +10,7 @@ use super::unsent::UnsentMembers;
 use super::wire::CollectionHead;
 use super::{Structured, Value};
 use crate::ReplicaMap;
+use crate::canonical::hash_with_tag;
 use crate::wire::{Decoder, Encoder};
 use headcount_base::codec::Malformed;
 use headcount_base::hash::hash_name;
@@ -375,7 +376,7 @@ pub(super) fn full_digest_of<V: Value>(name: &[u8], member: &Member<V>) -> u64 {
 #[inline]
 pub(super) fn digest_of_reset<V: Value>(name: &[u8], member: &Member<V>) -> u64 {
     let dead = member.dots().iter().filter(|dot| !dot.is_live());
-    match dead.fold(member.value.reset_mark(), |hash, dot| hash_tag(hash, dot.tag())) {
+    match dead.fold(member.value.reset_mark(), |hash, dot| hash_with_tag(hash, dot.tag())) {
         0 => 0,
         hash => xxh3_64_with_seed(name, hash).max(1),
     }
@@ -394,14 +395,7 @@ pub(super) fn hash_of_resets(
     }
     // Every write calls this several times, and a streaming hasher takes long to set up.
     let head = xxh3_64_with_seed(&reset_digest.to_le_bytes(), is_empty.into());
-    reset_vector.fold(head, hash_tag).max(1)
-}
-
-/// Continues a hash with a tag. The result is not 0.
-#[inline]
-pub(crate) fn hash_tag(hash: u64, Tag { stamp, replica }: Tag) -> u64 {
-    let words = [stamp.0, u64::from(replica.node) << 32 | u64::from(replica.epoch)];
-    xxh3_64_with_seed(words.map(u64::to_le_bytes).as_flattened(), hash).max(1)
+    reset_vector.fold(head, hash_with_tag).max(1)
 }
 
 fn hash_dot(seed: u64, dot: &Dot) -> u64 {

@@ -1,7 +1,7 @@
 //! The overlays of a counter: bits and HyperLogLog registers over its base.
 
 use super::Counter;
-use crate::overlay::WrittenCells;
+use crate::WrittenCells;
 use crate::{
     BitOverlay, CellKind, CellsDelta, Due, Overlays, Register, RegisterOverlay, StringParts,
     Tombstones, Visible, Write,

@@ -4,7 +4,7 @@
 //! increments. Further cells of that kind change neither its type nor its tombstones.
 
 use super::Key;
-use crate::overlay::WrittenCells;
+use crate::WrittenCells;
 use crate::{CellKind, Collections, Counter, DeadlineRegister, Generation, Tombstones};
 use headcount_base::{Replica, Stamp, Tag};
 

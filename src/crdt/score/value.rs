@@ -2,7 +2,7 @@
 
 use super::share::{ScoreCell, ScoreShare};
 use super::{Score, ScoreForm, ScoreOrder, restored, retired};
-use crate::collection::hash_tag;
+use crate::canonical::hash_with_tag;
 use crate::wire::{Decoder, Encoder};
 use crate::{
     Ages, Collection, FoldChange, Key, LocalContribution, LocalScore, Packer, Unpacker, Value,
@@ -133,9 +133,9 @@ impl Counting for Score {
         let reset = shares.iter().filter(|(_, share)| share.has_tombstones());
         reset.fold(0, |hash, (replica, share)| {
             let ScoreShare { base, cell } = share.tombstone();
-            let hash = hash_tag(hash, Tag::new(base.stamp, replica));
+            let hash = hash_with_tag(hash, Tag::new(base.stamp, replica));
             match cell.exists() {
-                true => hash_tag(hash ^ cell.seq_reset, Tag::new(cell.opened, replica)),
+                true => hash_with_tag(hash ^ cell.seq_reset, Tag::new(cell.opened, replica)),
                 false => hash,
             }
         })

@@ -51,8 +51,8 @@ pub struct StreamOrder {
     read_by_all: OnceLock<ReadByAll>,
     /// Whether the stream stays in its full form for its ledgers.
     is_unpacked: bool,
-    /// Whether entries were removed since the notes on late ones were last checked.
-    has_removed: bool,
+    /// Whether entries were removed, or notes on late ones added, since the notes were checked.
+    may_have_unused_notes: bool,
     writers: ReplicaMap<WriterEntries>,
     arrivals: Arrivals,
     merge: Option<OpenMerge>,
@@ -118,15 +118,16 @@ impl StreamOrder {
         {
             let deleted = |writer| self.writers.get(writer).map_or(EntryId::MIN, |it| it.deleted);
             self.arrivals.note(late, top, deleted, entries);
+            self.may_have_unused_notes = true;
         }
-        if std::mem::take(&mut self.has_removed) && self.has_late() {
+        if std::mem::take(&mut self.may_have_unused_notes) && self.has_late() {
             self.arrivals.drop_unused(entries);
         }
     }
 
     /// Counts the entries of each writer, after some were dropped without being read.
     pub(super) fn count_again(&mut self, entries: &StreamEntries) {
-        self.has_removed = true;
+        self.may_have_unused_notes = true;
         self.writers.values_mut().for_each(|added| added.live = 0);
         for entry in entries.range(EntryId::MIN..=EntryId::MAX) {
             self.writers.get_or_insert_with(entry.tag().replica, WriterEntries::default).live += 1;
@@ -186,7 +187,7 @@ impl StreamOrder {
     }
 
     fn remove_entry(&mut self, id: EntryId, writer: Replica) {
-        self.has_removed = true;
+        self.may_have_unused_notes = true;
         if let Some(added) = self.writers.get_mut(writer) {
             if let Some(merge) = &mut self.merge {
                 merge.removed = Some((id, added.deleted));

@@ -26,17 +26,16 @@ impl UnfetchedDecisions<'_> {
     /// Records that a new primary lacks any further decisions that these nodes have made `during`
     /// the time before its tenure. The gaps are kept for `kept_ms`. The caller blocks scripts.
     pub fn begin_tenure(self, nodes: &[NodeId], during: Range<Stamp>, kept_ms: u64, now_ms: u64) {
-        let (set, known) = (KeyRef::new(TOKENS, UNFETCHED), self.keyspace.once.unfetched.members());
+        let set = KeyRef::new(TOKENS, UNFETCHED);
         let deadline = MemberDeadline::Set(Some(now_ms.saturating_add(kept_ms)));
         for node in nodes {
             let last = self.keyspace.once.last_decision_of(node.get()).max(during.start);
-            let start = [&node.get().to_be_bytes()[..], &last.0.to_be_bytes()].concat();
+            let stamps = [last, during.end].map(|it| it.0.to_be_bytes());
+            let gap = [&node.get().to_be_bytes(), stamps.as_flattened()].concat();
             let mut keys = self.keyspace.open_while_blocked(&[set], Mode::Exclusive, now_ms);
-            _ = keys.edit_set(set, Missing::Create, |all| {
-                // The new gap includes the earlier ones with the same start.
-                known.iter().filter(|it| it.starts_with(&start)).for_each(|it| _ = all.remove(it));
-                all.insert(&[&start[..], &during.end.0.to_be_bytes()].concat(), deadline)
-            });
+            // Earlier gaps within this one are left to expire. A node that has collected the
+            // tombstone of one would refuse the backup of another cluster.
+            _ = keys.edit_set(set, Missing::Create, |all| all.insert(&gap, deadline));
         }
     }
 

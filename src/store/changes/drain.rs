@@ -409,20 +409,27 @@ impl Entry {
         if let Some(cells) = stable.is_empty().then(|| self.take_cells(me)).flatten() {
             return sink(&self.name, &Delta::Cells(&cells));
         }
-        let mut state = self.take_delta(me);
-        state.drop_old_offers(since.ms());
-        if is_partial {
-            state.omit_strings();
-            state.omit_inactive(active, since);
-        }
-        if let Some(members) = self.state.members_mut() {
-            members.shrink();
-        }
+        let mut state = self.take_delta_since(me, since, is_partial.then_some(active));
         state.drop_generations(|generation| {
             is_stable(stable, generation) || !has_peers && generation.reports_nothing()
         });
         if !state.generations().is_empty() {
             sink(&self.name, &Delta::Key(&state));
         }
+    }
+
+    /// Takes the delta as a whole key. The delta of a partly dirty entry has no strings, and only
+    /// the counts of the `active` replicas and those that have changed after the stamp `since`.
+    fn take_delta_since(&mut self, me: Replica, since: Stamp, active: Option<&[Replica]>) -> Key {
+        let mut state = self.take_delta(me);
+        state.drop_old_offers(since.ms());
+        if let Some(active) = active {
+            state.omit_strings();
+            state.omit_inactive(active, since);
+        }
+        if let Some(members) = self.state.members_mut() {
+            members.shrink();
+        }
+        state
     }
 }

@@ -30,11 +30,12 @@ fn name(number: usize) -> Vec<u8> {
 }
 
 /// Returns node 1 with `keys` keys. Its batches have fallen out of the window, so other nodes have
-/// to pull every key.
+/// to pull every key. Its fingerprints are up to date, as after a round.
 fn elder(keys: usize) -> Node {
     let mut node = Node::new(1, 1, 1);
     (0..keys).for_each(|number| node.count(&name(number), 0));
     node.tick(5);
+    node.keyspace.refresh_fingerprints(usize::MAX);
     node.tick(MET_MS - 100);
     node
 }
@@ -153,6 +154,7 @@ fn a_newcomer_compares_itself_with_a_node_that_answers() {
     let mut elder = Node::new(3, 3, 1);
     (0..KEYS).for_each(|number| elder.count(&name(number), 0));
     elder.tick(5);
+    elder.keyspace.refresh_fingerprints(usize::MAX);
     mesh.join(elder, MET_MS);
     for ms in (MET_MS..MET_MS + TIMEOUT_MS).step_by(50) {
         mesh.run(ms..ms + 50);

@@ -3,7 +3,7 @@
 
 use crate::support::collecting::Collecting;
 use crate::support::drains::Drains;
-use headcount_base::Replica;
+use headcount_base::{NodeId, Replica, Stamp};
 use headcount_crdt::{Deadline, GcCycle, MemberDeadline};
 use headcount_store::{
     AccessError, ChangeHistory, HashEdit, KeyRef, Keyspace, ListedKey, Missing, Mode, Scope,
@@ -441,4 +441,16 @@ fn a_deleted_counter_is_queued_again_when_more_of_it_is_reset() {
     let state = before_the_crash.states().get(0, b"k").expect("a tombstone");
     a.merge_delta(0, b"k", &state, START_MS);
     assert_eq!(a.close_gc_cycle(START_MS).1.len(), 1);
+}
+
+/// A cluster that has collected a tombstone refuses to merge the backup of another cluster.
+#[test]
+fn a_change_of_primary_leaves_no_tombstone() {
+    let primary = node(1);
+    for now_ms in [START_MS, LATER_MS] {
+        let before = Stamp::at_ms(START_MS - 1)..primary.stamp(now_ms);
+        primary.unfetched_decisions().begin_tenure(&[NodeId::new(2)], before, 60_000, now_ms);
+        spread(&[&primary], now_ms);
+    }
+    assert_eq!(primary.close_gc_cycle(LATER_MS).1.len(), 0);
 }

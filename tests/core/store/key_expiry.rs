@@ -93,7 +93,7 @@ fn a_counter_of_three_nodes_does_not_grow_after_its_second_window() {
         memory(&mesh)
     });
     // A later window has an id, so it cannot hold its deadline next to its counts.
-    assert_eq!(bytes, [96, 120, 120]);
+    assert_eq!(bytes, [80, 104, 104]);
 }
 
 #[test]
