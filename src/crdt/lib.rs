@@ -49,6 +49,7 @@ mod replica_map;
 mod score;
 mod set;
 mod stream;
+mod string_diff;
 mod string_patch;
 mod string_value;
 #[cfg(feature = "trial")]
@@ -102,6 +103,7 @@ pub use stream::{
     Ledger, NodeLedger, PartKind, PartName, PendingEntry, PlainPart, Stream, StreamEntry,
     StreamPart, TokenSettings, encode_fields, fields, put_fields, validate_part,
 };
+pub use string_diff::StringDiff;
 pub use string_patch::StringPatch;
 pub use string_value::StringValue;
 #[cfg(feature = "trial")]

@@ -4,7 +4,7 @@ use super::{CellsDelta, Key};
 use crate::wire::{Decoder, Encoder};
 use crate::{
     Compact, Count, CountDelta, Counter, DeadlineRegister, Deletion, Field, Members, MembersDelta,
-    Plain, StringPatch,
+    Plain, StringDiff, StringPatch,
 };
 use headcount_base::{Replica, Stamp, Tag};
 use std::borrow::Cow;
@@ -28,6 +28,7 @@ pub enum Delta<'a> {
     Key(&'a Key),
     /// A change within a long string.
     Patch(&'a StringPatch<'a>),
+    Diff(&'a StringDiff<'a>),
     /// The key was removed without a tombstone. Only the log of a node without peers records this.
     Removed,
     /// This member of the key's only collection was removed without a tombstone. Only the log of a
@@ -49,6 +50,8 @@ pub enum DecodedState<'a> {
     Key(Box<Key>),
     /// A change within a long string. It is no state by itself, so as a key it is empty.
     Patch(StringPatch<'a>),
+    /// A state that only the sender's earlier string completes, so as a key it is empty.
+    Diff(Box<StringDiff<'a>>),
 }
 
 /// A decoded change of a key, as a log has recorded it.
@@ -60,7 +63,7 @@ pub enum KeyDelta<'a> {
 }
 
 impl Delta<'_> {
-    /// The delta as a peer decodes it; `None` for a patch or a removal.
+    /// The delta as a peer decodes it; `None` for a patch, a diff or a removal.
     pub fn to_key(&self) -> Option<Key> {
         let mut out = Encoder::new(Stamp::NEVER);
         out.delta(self);
@@ -83,6 +86,7 @@ impl DecodedState<'_> {
             DecodedState::Cells(cells) => cells.max_stamp(),
             DecodedState::Key(key) => key.max_stamp(),
             DecodedState::Patch(patch) => patch.stamp,
+            DecodedState::Diff(diff) => diff.max_stamp(),
         }
     }
 
@@ -106,7 +110,8 @@ impl DecodedState<'_> {
             | DecodedState::Count(_)
             | DecodedState::Deletion(_)
             | DecodedState::Cells(_)
-            | DecodedState::Patch(_) => {}
+            | DecodedState::Patch(_)
+            | DecodedState::Diff(_) => {}
         }
     }
 
@@ -130,7 +135,7 @@ impl DecodedState<'_> {
             }
             DecodedState::Cells(cells) => cells.to_key(),
             DecodedState::Key(key) => *key,
-            DecodedState::Patch(_) => Key::default(),
+            DecodedState::Patch(_) | DecodedState::Diff(_) => Key::default(),
         }
     }
 }

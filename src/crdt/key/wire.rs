@@ -24,6 +24,10 @@ const NO_GENERATION: u8 = 64;
 const PATCH: u8 = NO_GENERATION | COUNTER;
 /// As [`PATCH`], if the patch does not have exactly one part.
 const COUNTED_PATCH: u8 = PATCH | MORE;
+/// With the flags of the id and the deadline, the byte before a [`StringDiff`](crate::StringDiff).
+const DIFF: u8 = NO_GENERATION | OTHERS;
+/// As [`DIFF`], if the diff does not have exactly one part.
+const COUNTED_DIFF: u8 = DIFF | MORE;
 /// The byte that replaces the generations of a key that was removed.
 const REMOVED: u8 = NO_GENERATION | SET;
 /// The byte that replaces the generations before the name of a removed member.
@@ -82,6 +86,12 @@ impl Encoder {
             Delta::Patch(patch) => {
                 self.byte(if patch.parts.len() == 1 { PATCH } else { COUNTED_PATCH });
                 self.string_patch(patch);
+            }
+            Delta::Diff(diff) => {
+                let first = if diff.patch.parts.len() == 1 { DIFF } else { COUNTED_DIFF };
+                self.byte(first | head_flags(diff.id, &diff.deadline));
+                self.head(diff.id, &diff.deadline);
+                self.string_diff(diff);
             }
             Delta::Removed => self.byte(REMOVED),
             Delta::RemovedMember(name) => {
@@ -169,7 +179,7 @@ impl<'a> Decoder<'a> {
         }
     }
 
-    /// Reads a key like [`Decoder::key`], or a patch. Builds no [`Key`] for the common shapes.
+    /// Reads a key like [`Decoder::key`], a patch or a diff. The common shapes need no [`Key`].
     pub fn state(&mut self) -> Result<DecodedState<'a>, Malformed> {
         let mut state = DecodedState::default();
         self.read_state(&mut state)?;
@@ -188,8 +198,8 @@ impl<'a> Decoder<'a> {
         Ok(())
     }
 
-    /// Reads a patch, or a key that has only one generation and a single type in it. Returns false
-    /// for any other key.
+    /// Reads a patch, a diff, or a key that has only one generation and a single type in it.
+    /// Returns false for any other key.
     fn common_state(&mut self, state: &mut DecodedState<'a>) -> Result<bool, Malformed> {
         let flags = self.byte()?;
         let kind = match flags & !(ID | DEADLINE | AT) {
@@ -203,6 +213,7 @@ impl<'a> Decoder<'a> {
                 *state = DecodedState::Patch(self.string_patch(flags == COUNTED_PATCH)?);
                 return Ok(true);
             }
+            DIFF | COUNTED_DIFF => return self.read_diff(flags, state).map(|()| true),
             _ => None,
         };
         let Some(kind) = kind else { return Ok(false) };
@@ -239,6 +250,13 @@ impl<'a> Decoder<'a> {
         self.roll_back(start);
         let cells = self.cells_delta(id, deadline)?;
         Ok(cells.map(|cells| *state = DecodedState::Cells(cells)).is_some())
+    }
+
+    #[cold]
+    fn read_diff(&mut self, flags: u8, state: &mut DecodedState<'a>) -> Result<(), Malformed> {
+        let head = self.head(flags)?;
+        *state = DecodedState::Diff(Box::new(self.string_diff(head, flags & MORE != 0)?));
+        Ok(())
     }
 
     /// Reads a whole key or a delta, to be merged into the local state.

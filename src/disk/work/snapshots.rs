@@ -146,7 +146,7 @@ impl LogWriterLoop {
             let _beside_scripts = beside_scripts;
             let mut engine = cluster.engine.lock();
             engine.flush(&self.node.keyspace, DrainExtent::Whole, cluster.now());
-            engine.begin_snapshot();
+            engine.begin_snapshot(&self.node.keyspace);
             self.take_record_group(&mut engine);
             engine.replica_state().record()
         };

@@ -260,7 +260,8 @@ impl ReplicationEngine {
 
     /// Prepares for a snapshot. Until the snapshot ends, the journal records the states of keys,
     /// and no tombstones are dropped. Call this before [`ReplicationEngine::take_record_group`].
-    pub fn begin_snapshot(&mut self) {
+    pub fn begin_snapshot(&mut self, keyspace: &Keyspace) {
+        keyspace.sent_strings.clear();
         self.garbage.set_snapshot_running(true);
         self.logs.journal.iter_mut().for_each(Journal::begin_snapshot);
     }

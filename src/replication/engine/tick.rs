@@ -131,6 +131,7 @@ impl ReplicationEngine {
             }
             Restart::FromScratch { .. } => {
                 self.membership.start_from_scratch(keyspace, &mut self.rng, now);
+                keyspace.sent_strings.clear();
                 self.logs.start_from_scratch();
                 self.garbage.start_from_scratch();
                 self.peers.start_from_scratch();
@@ -174,6 +175,7 @@ impl ReplicationEngine {
             let cluster = self.membership.cluster(&self.peers);
             self.logs.trim(cluster, self.garbage.fenced_off(), keyspace, now);
             self.logs.discard_confirmed_merges(cluster);
+            keyspace.sent_strings.drop_unused(now.wall_ms.get());
             let effects = self.garbage.review_absence(keyspace, facts!(self), &mut self.rng, now);
             self.carry_out(effects);
         }

@@ -205,7 +205,7 @@ impl Keys<'_> {
     ) -> Result<R, AccessError> {
         let is_unshared = self.needs_no_tombstones();
         let mut edit = Some(edit);
-        let changed = self.change_part(key, Written::Anything, notice, |entry, write| {
+        let changed = self.change_part(key, Written::StringPart, notice, |entry, write| {
             entry.kind(write.now_ms).filter(|kind| *kind == Kind::String)?;
             entry.recall_values(write.replica(), write.now_ms);
             let edit = |string: &mut Vec<u8>| match edit.take() {
@@ -215,7 +215,7 @@ impl Keys<'_> {
                 }
                 None => (None, StringChange::Nothing),
             };
-            entry.edit_string(write.stamp(), is_unshared, edit)?
+            entry.write_in_string(write, is_unshared, edit)?
         });
         if let Some(result) = changed.flatten() {
             return Ok(result);

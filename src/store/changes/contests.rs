@@ -23,7 +23,8 @@ impl Contests<'_> {
             | DecodedState::Deletion(_)
             | DecodedState::Cells(_)
             | DecodedState::FieldCount(..)
-            | DecodedState::Patch(_) => false,
+            | DecodedState::Patch(_)
+            | DecodedState::Diff(_) => false,
         };
         if !may_contest {
             return;

@@ -268,14 +268,19 @@ impl<'a> Drain<'a> {
         let mut sink = |name: &[u8], delta: &Delta<'_>| {
             (self.sink)(Drained { db, name, delta, is_multi_key });
         };
-        // Peers forward the states of a multi-key command, and a patch is no state.
+        // Peers forward the states of a multi-key command, and patches and diffs are no states.
         let may_patch =
             entry.is_sent_in_patches() && !is_multi_key && !entry.is_stable(&stable, me);
         if !(may_patch
             && self.keyspace.history.drains_patches()
             && entry.drain_patch(me, &mut sink))
         {
-            entry.drain(me, &stable, dirty.since, Some(peers), sink);
+            let (keyspace, is_contended) = (self.keyspace, entry.is_contended());
+            entry.drain(me, &stable, dirty.since, Some(peers), |name, delta| match is_multi_key {
+                true => sink(name, delta),
+                false => keyspace
+                    .diff_if_long((db, name), delta, is_contended, now_ms, |it| sink(name, it)),
+            });
         }
         entry.state.shrink_emptied();
         if !entry.is_compact() {

@@ -3,7 +3,7 @@
 //! The result is the same as that of [`Keyspace::merge_delta`] for each state in turn. But a key
 //! that a deadline revives is not forwarded: the batch that did so follows in the log.
 
-use super::Readers;
+use super::merge::{MergeOutcome, Readers};
 use crate::key::KeyRef;
 use crate::table::{
     Cause, Change, EntrySummary, Keyspace, Shard, load_entries, lock_number, shard_count,
@@ -89,19 +89,11 @@ impl Loader<'_> {
             KeyDelta::State(DecodedState::Patch(patch)) => {
                 self.keyspace.load_patch(shard, key, patch, now_ms).whole
             }
-            KeyDelta::State(theirs) => {
-                let merged =
-                    self.keyspace.merge_in_place(shard, key, theirs, now_ms).unwrap_or_else(|| {
-                        self.keyspace.merge_locked(
-                            shard,
-                            key,
-                            &theirs.to_key(),
-                            Readers::Possible,
-                            now_ms,
-                        )
-                    });
-                merged.whole
+            KeyDelta::State(DecodedState::Diff(diff)) => {
+                let merge = |state: &DecodedState<'_>| self.merge(shard, key, state, now_ms);
+                self.keyspace.merge_diff(key, diff, now_ms, merge).whole
             }
+            KeyDelta::State(theirs) => self.merge(shard, key, theirs, now_ms).whole,
             KeyDelta::Removed => {
                 self.keyspace.drop_key_locked(shard, key);
                 true
@@ -111,6 +103,19 @@ impl Loader<'_> {
                 true
             }
         }
+    }
+
+    #[inline]
+    fn merge(
+        self,
+        shard: &mut Shard,
+        key: KeyRef<'_>,
+        theirs: &DecodedState<'_>,
+        now_ms: u64,
+    ) -> MergeOutcome {
+        self.keyspace.merge_in_place(shard, key, theirs, now_ms).unwrap_or_else(|| {
+            self.keyspace.merge_locked(shard, key, &theirs.to_key(), Readers::Possible, now_ms)
+        })
     }
 
     /// Records that an external writer has written to the data, if a string or counter shows

@@ -42,6 +42,8 @@ impl MergeOutcome {
         needs_forwarding: false,
         lacks_string: false,
     };
+    /// The outcome of a delta that has a causal gap, and so has changed nothing.
+    pub(super) const GAP: MergeOutcome = MergeOutcome { whole: false, ..MergeOutcome::USUAL };
 }
 
 /// Whether clients may have read a key on this node before a merge.
@@ -87,6 +89,10 @@ impl Keyspace {
         readers: Readers,
         now_ms: u64,
     ) -> MergeOutcome {
+        if let DecodedState::Diff(diff) = theirs {
+            let merge = |state: &DecodedState<'_>| self.merge_state(key, state, readers, now_ms);
+            return self.merge_diff(key, diff, now_ms, merge);
+        }
         if self.is_flushing() {
             // Opening the key deletes what preceded the flush.
             self.open_while_blocked(&[key], Mode::Exclusive, now_ms);
@@ -147,7 +153,7 @@ impl Keyspace {
         }
         let before = position.map_or(EntrySummary::NOTHING, |_| EntrySummary::of(entry));
         let meets_patches =
-            matches!(theirs, DecodedState::Plain(it) if entry.has_own_long_string_from(it.created));
+            matches!(theirs, DecodedState::Plain(it) if !entry.note_rival_string(it.created));
         if before.next_sweep_ms <= now_ms || entry.flags.has(EXPIRED) || meets_patches {
             return None;
         }
@@ -190,7 +196,8 @@ impl Keyspace {
             | DecodedState::Count(_)
             | DecodedState::Deletion(_)
             | DecodedState::Cells(_)
-            | DecodedState::Patch(_) => false,
+            | DecodedState::Patch(_)
+            | DecodedState::Diff(_) => false,
         };
         let stable = &shard.stable_deadlines;
         let is_stable = !stable.is_empty()

@@ -8,6 +8,7 @@ mod change_replica_id;
 mod collect;
 mod contests;
 mod deadline_rules;
+mod diffs;
 mod drain;
 mod entry_cursor;
 mod folding;

@@ -14,8 +14,6 @@ use crate::table::{Cause, Change, EntrySummary, Keyspace, Shard};
 use headcount_base::Tag;
 use headcount_crdt::StringPatch;
 
-const GAP: MergeOutcome = MergeOutcome { whole: false, ..MergeOutcome::USUAL };
-
 impl Keyspace {
     /// Merges the patch of a peer.
     pub(super) fn merge_patch(
@@ -26,13 +24,17 @@ impl Keyspace {
         now_ms: u64,
     ) -> MergeOutcome {
         let mut shard = self.shard(self.lock_of(key)).write();
-        let Some(entry) = shard.find(key.hash, key.name) else { return GAP };
+        let Some(entry) = shard.find(key.hash, key.name) else { return MergeOutcome::GAP };
         // Writes that meet a deadline or a quorum need the repairs of a whole key.
         let is_usual = entry.is_lasting(now_ms) && readers != Readers::OfQuorum;
         let merged = is_usual.then(|| self.patch_in_place(&mut shard, key, patch, now_ms));
         merged.flatten().unwrap_or_else(|| {
             let known = shard.find(key.hash, key.name).map(|it| it.to_full_key(self.me()));
-            if known.is_some_and(|it| patch.is_known_to(&it)) { MergeOutcome::USUAL } else { GAP }
+            if known.is_some_and(|it| patch.is_known_to(&it)) {
+                MergeOutcome::USUAL
+            } else {
+                MergeOutcome::GAP
+            }
         })
     }
 
@@ -48,12 +50,12 @@ impl Keyspace {
         if let Some(merged) = self.patch_in_place(shard, key, patch, now_ms) {
             return merged;
         }
-        let Some(entry) = shard.find(key.hash, key.name) else { return GAP };
+        let Some(entry) = shard.find(key.hash, key.name) else { return MergeOutcome::GAP };
         let known = entry.to_full_key(self.me());
         match patch.patched(&known) {
             Some(patched) => self.merge_locked(shard, key, &patched, Readers::Possible, now_ms),
             None if patch.is_known_to(&known) => MergeOutcome::USUAL,
-            None => GAP,
+            None => MergeOutcome::GAP,
         }
     }
 

@@ -1,11 +1,13 @@
 //! Changes of a string in place.
 
 use super::entry::{Entry, StringEncoding};
+use super::extras::DeadlineWriter;
 use super::flags::{DIRTY, GROUPED, PARTLY_DIRTY, SHARES_STRING_STAMP};
 use super::growing_string::StringChange;
+use super::smallest_form::named_deadline_writer;
 use super::state::State;
 use headcount_base::{Replica, Stamp};
-use headcount_crdt::{Collections, Counter, Delta, Key};
+use headcount_crdt::{Collections, Counter, Delta, Key, Write};
 
 impl Entry {
     /// Edits the string in place, as the write with this stamp. Returns `None`, and does nothing,
@@ -27,7 +29,10 @@ impl Entry {
         let result = match self.state.in_place() {
             Some(State::Growing(growing)) => growing.edit(stamp, edit),
             _ => {
-                let mut bytes = self.state.only_string()?.to_vec();
+                let string = self.state.only_string()?;
+                // A short append then need not move a long string a second time.
+                let mut bytes = Vec::with_capacity(string.len() + string.len() / 256);
+                bytes.extend_from_slice(string);
                 let (result, change) = edit(&mut bytes);
                 if matches!(change, StringChange::Nothing) {
                     return Some(result);
@@ -56,10 +61,49 @@ impl Entry {
         matches!(&*self.state, State::Growing(it) if it.has_sole_writer()) && !self.is_of_another()
     }
 
-    /// Whether the entry has a string that may be patched, and that this node has written at
-    /// `stamp` or later.
-    pub(crate) fn has_own_long_string_from(&self, stamp: Stamp) -> bool {
-        matches!(&*self.state, State::Growing(it) if it.stamp() >= stamp) && !self.is_of_another()
+    pub(crate) fn is_contended(&self) -> bool {
+        matches!(&*self.state, State::Growing(it) if it.is_contended())
+    }
+
+    /// Prepares for the merge of a string with the stamp `rival`. Returns false if that string
+    /// loses against one that is sent in patches, which then has to be sent whole.
+    #[inline]
+    pub(crate) fn note_rival_string(&mut self, rival: Stamp) -> bool {
+        let wins = matches!(&*self.state, State::Growing(it) if it.stamp() >= rival);
+        if !wins || self.is_of_another() {
+            return true;
+        }
+        let Some(State::Growing(growing)) = self.state.in_place() else { return true };
+        let is_sent_whole = !growing.has_sole_writer();
+        if is_sent_whole {
+            growing.note_rival(rival);
+        }
+        is_sent_whole
+    }
+
+    /// As [`Entry::edit_string`], for a write of this node. The string may be another replica's.
+    pub(crate) fn write_in_string<R>(
+        &mut self,
+        write: &Write,
+        is_unshared: bool,
+        edit: impl FnOnce(&mut Vec<u8>) -> (R, StringChange),
+    ) -> Option<R> {
+        if !self.is_of_another() {
+            return self.edit_string(write.stamp(), is_unshared, edit);
+        }
+        let stamp_of = |entry: &Entry| entry.plain(write.replica()).map(|it| it.created);
+        let (rival, deadline) = (stamp_of(self)?, self.deadline(write.replica()));
+        let deadline_writer = named_deadline_writer(&deadline, write.replica())?;
+        let result = self.edit_string(write.stamp(), false, edit)?;
+        if stamp_of(self) != Some(rival) {
+            self.writer = None;
+            let writer = deadline_writer.map_or(DeadlineWriter::Writer, DeadlineWriter::Other);
+            self.set_deadline_of(writer, deadline.tag().stamp, deadline.at_ms());
+            if let Some(State::Growing(growing)) = self.state.in_place() {
+                growing.note_rival(rival);
+            }
+        }
+        Some(result)
     }
 
     /// Passes the key's name and a patch with the changes since the last drain to `sink`. A changed

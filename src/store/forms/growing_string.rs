@@ -13,13 +13,16 @@ const DOUBLED_MAX_BYTES: usize = 1 << 20;
 /// How long a replica must have been the only writer of a string before peers get patches of it.
 /// While several nodes write one string, patches would not apply, and peers would have to pull it.
 const SOLE_WRITER_MS: u64 = 100;
+/// Writes of different replicas that are closer together than this are likely to go on in turns.
+const RIVAL_MS: u64 = 1_000;
 
 /// A string with spare capacity, and the ranges of it that have changed since the last drain.
 #[derive(Debug)]
 pub(crate) struct GrowingString {
     stamp: Stamp,
-    /// The stamp with which the string got this form. A merge of another string ends the form.
+    /// The stamp with which the string got this form, or last met the string of another writer.
     first_stamp: Stamp,
+    has_met_rival: bool,
     string: Vec<u8>,
     /// `None` if nothing has changed since the last drain, or if the whole string has to be logged.
     changed: Option<Box<ChangedParts>>,
@@ -34,7 +37,7 @@ pub(crate) enum StringChange {
 
 impl GrowingString {
     pub(crate) fn new(stamp: Stamp, string: Vec<u8>) -> GrowingString {
-        GrowingString { stamp, first_stamp: stamp, string, changed: None }
+        GrowingString { stamp, first_stamp: stamp, has_met_rival: false, string, changed: None }
     }
 
     pub(crate) fn stamp(&self) -> Stamp {
@@ -48,6 +51,18 @@ impl GrowingString {
     /// Whether one writer has edited the string for so long that peers get patches of it.
     pub(crate) fn has_sole_writer(&self) -> bool {
         self.stamp.ms() >= self.first_stamp.ms() + SOLE_WRITER_MS
+    }
+
+    /// Whether another replica writes the string at the same time.
+    pub(crate) fn is_contended(&self) -> bool {
+        self.has_met_rival && !self.has_sole_writer()
+    }
+
+    /// Records that the string has replaced, or has won against, that of another writer, which has
+    /// the stamp `rival`.
+    pub(crate) fn note_rival(&mut self, rival: Stamp) {
+        self.has_met_rival = rival.ms() + RIVAL_MS > self.stamp.ms();
+        (self.first_stamp, self.changed) = (self.stamp, None);
     }
 
     /// Starts to record changed ranges, before the first edit after a drain. `deadline_stamp` is

@@ -9,6 +9,8 @@ pub(crate) enum Written {
     Anything,
     /// A new string and its deadline, which replace a plain or deleted string of any replica.
     String,
+    /// A part of a string, which may be a plain string of any replica.
+    StringPart,
     /// The tombstones of everything in the key.
     Deletion,
     /// Only the key's deadline.
@@ -30,6 +32,7 @@ impl Written {
             entry.flags.lower(PARTLY_DIRTY);
             let replaces = match self {
                 Written::String => entry.is_replaceable_string(),
+                Written::StringPart => entry.state.only_string().is_some(),
                 Written::Deletion => entry.after_deletion(keyspace.me()).is_some(),
                 _ => false,
             };

@@ -16,6 +16,7 @@ use super::popped::PoppedElements;
 use super::quorum_keys::QuorumKeys;
 use super::recording::Recording;
 use super::removals::Removals;
+use super::sent_strings::SentStrings;
 use super::shard::Shard;
 use super::shard_count::shard_count;
 use super::shard_lock::ShardLock;
@@ -78,6 +79,7 @@ pub struct Keyspace {
     pub once: TokenState,
     pub quorum_keys: QuorumKeys,
     pub(crate) popped: PoppedElements,
+    pub sent_strings: SentStrings,
     /// The backups that are being read.
     pub moments: Moments,
     /// How much of `maxmemory` is left.
@@ -132,6 +134,7 @@ impl Keyspace {
             active_writers: Mutex::default(),
             quorum_keys: QuorumKeys::default(),
             popped: PoppedElements::default(),
+            sent_strings: SentStrings::default(),
             stamps_deadlines: AtomicBool::new(false),
             memory: MemoryGauge::default(),
             moments: Moments::default(),

@@ -66,6 +66,23 @@ fn a_peer_that_has_deleted_the_string_pulls_the_appended_one() {
     }
 }
 
+/// Each node sends the whole string at first, and again after a second.
+#[test]
+fn appends_on_all_nodes_at_once_are_sent_without_the_string() {
+    let (mut mesh, mut bytes) = (mesh_with_long_string(), 0);
+    for ms in 3_000..3_900 {
+        for node in mesh.nodes.iter().filter(|_| ms % 10 == 0 && ms < 3_800) {
+            overwrite(&node.keyspace, None, &ms.to_string().into_bytes(), at(ms).wall_ms.get());
+            overwrite(&node.keyspace, Some(ms as usize), b"over", at(ms).wall_ms.get());
+        }
+        bytes += mesh.step(ms) * usize::from(ms >= 3_100);
+    }
+    assert!(bytes < 200_000, "{bytes} bytes");
+    let shown = mesh.nodes[0].value(NAME, 3_900);
+    assert!(shown.ends_with("3790") && &shown[3_790..3_794] == "over");
+    assert!(mesh.nodes.iter().all(|node| node.value(NAME, 3_900) == shown));
+}
+
 const NODES: usize = 3;
 
 #[derive(Clone, Debug)]
@@ -77,6 +94,7 @@ enum Step {
     Renew(usize),
     Drain(usize),
     Deliver(usize, usize),
+    Snapshot(usize),
 }
 
 /// Stores that exchange encoded deltas. Each logs what it drains and what it merges.
@@ -119,6 +137,7 @@ impl Stores {
         let writer = match *step {
             Step::Drain(node) => return self.drain(node),
             Step::Deliver(from, to) => return self.deliver(from, to),
+            Step::Snapshot(node) => return self.snapshot(node),
             Step::Delete(node) => {
                 open(node).delete(key);
                 return;
@@ -147,6 +166,13 @@ impl Stores {
             others.for_each(|to| self.in_flight[node][to].push_back(bytes.clone()));
             self.logs[node].push(bytes);
         });
+    }
+
+    fn snapshot(&mut self, node: usize) {
+        self.drain(node);
+        self.keyspaces[node].sent_strings.clear();
+        let state = self.keyspaces[node].states().get(0, NAME);
+        self.logs[node] = state.iter().map(|it| encoded(&Delta::Key(it))).collect();
     }
 
     fn deliver(&mut self, from: usize, to: usize) {
@@ -193,15 +219,17 @@ impl Stores {
     }
 }
 
-/// The first node writes most, so that it often sends patches.
-fn steps() -> impl Strategy<Value = Vec<Step>> {
-    let node = || prop_oneof![6 => Just(0), 1 => 1..NODES];
+/// If the first node has a high `share` of the writes, it often sends patches. Otherwise all nodes
+/// send diffs.
+fn steps(share: u32) -> impl Strategy<Value = Vec<Step>> {
+    let node = || prop_oneof![share => Just(0), 2 => 1..NODES];
     let offset = prop::option::of(0..6_000_usize);
     let step = prop_oneof![
         12 => (node(), offset).prop_map(|(node, offset)| Step::Overwrite(node, offset)),
         1 => (0..NODES).prop_map(Step::Set),
         1 => (0..NODES).prop_map(Step::Delete),
         2 => (0..NODES).prop_map(Step::Renew),
+        1 => (0..NODES).prop_map(Step::Snapshot),
         6 => node().prop_map(Step::Drain),
         3 => (0..NODES).prop_map(Step::Drain),
         20 => (0..NODES, 0..NODES).prop_map(|(from, to)| Step::Deliver(from, to)),
@@ -248,7 +276,9 @@ fn a_set_that_loses_just_before_the_first_patch_loses_in_a_replay() {
 
 proptest! {
     #[test]
-    fn nodes_show_only_strings_that_were_written_and_agree_after_a_restart(steps in steps()) {
+    fn nodes_show_only_strings_that_were_written_and_agree_after_a_restart(
+        steps in prop_oneof![steps(12), steps(1)],
+    ) {
         agree_and_survive_a_restart(&steps);
     }
 }

@@ -300,7 +300,7 @@ impl World {
         }
         process.engine.tick(&process.keyspace, now);
         process.engine.flush(&process.keyspace, DrainExtent::Whole, now);
-        process.engine.begin_snapshot();
+        process.engine.begin_snapshot(&process.keyspace);
         process.take(now);
         let memory = process.engine.replica_state().record();
         let is_durable = self.nodes[index].commit();

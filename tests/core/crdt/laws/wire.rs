@@ -33,7 +33,7 @@ fn decode_told(batch: &[u8]) -> Result<Vec<Key>, Malformed> {
     let mut keys = Vec::new();
     while !decoder.is_empty() {
         keys.push(match decoder.delta()? {
-            KeyDelta::State(DecodedState::Patch(_)) => {
+            KeyDelta::State(DecodedState::Patch(_) | DecodedState::Diff(_)) => {
                 return Err(Malformed("a patch is no state"));
             }
             KeyDelta::State(state) => {
@@ -48,6 +48,7 @@ fn decode_told(batch: &[u8]) -> Result<Vec<Key>, Malformed> {
                     DecodedState::Members(..)
                     | DecodedState::FieldCount(..)
                     | DecodedState::Patch(_)
+                    | DecodedState::Diff(_)
                     | DecodedState::Key(_) => one.key(&key),
                 }
                 other.key(&key);
