@@ -3,24 +3,24 @@
 
 use super::BatchLogs;
 use crate::members::MembershipView;
-use crate::wire::batch::ReceivedState;
+use crate::wire::batch::{EncodedStates, ReceivedState};
 use crate::wire::{OF_ANSWER, TIED_MAX, Tied, Ties, VersionVector};
 use headcount_base::Replica;
 
 impl BatchLogs {
-    /// Remembers the multi-key commands of a received batch, whose size is `bytes`. Call this
-    /// before the batch is merged.
+    /// Remembers the multi-key commands of a received batch, whose `encoded` states are `deltas`.
+    /// Call this before the batch is merged.
     pub(crate) fn note_atomic_batch(
         &mut self,
         view: &MembershipView,
         (sender, seq): (Replica, u64),
         ties: Option<Ties>,
         deltas: &[ReceivedState<'_>],
-        bytes: usize,
+        encoded: EncodedStates<'_>,
     ) {
         let within = || VersionVector::from([(sender, seq)]);
         if let Some(ties) = ties {
-            self.note_atomic_write(view, &within(), &ties, deltas, bytes);
+            self.note_atomic_write(view, &within(), &ties, deltas, encoded);
         } else if deltas.len() > TIED_MAX {
             // A batch that ties more than `TIED_MAX` keys is sent without ties. So any keys of a
             // batch of this size may belong together.
@@ -29,9 +29,8 @@ impl BatchLogs {
         }
     }
 
-    /// Remembers the states that the `ties` of a received frame name. `bytes` is the size of the
-    /// frame, and `within` is the upper bound of its states. Call this before the states are
-    /// merged.
+    /// Remembers the states that the `ties` of a received frame name. `encoded` are the frame's
+    /// `states`, and `within` is their upper bound. Call this before the states are merged.
     ///
     /// - The names of the keys are kept for a peer that pulls one of them, and then needs the
     ///   others.
@@ -43,29 +42,21 @@ impl BatchLogs {
         within: &VersionVector,
         ties: &Ties,
         states: &[ReceivedState<'_>],
-        bytes: usize,
+        encoded: EncodedStates<'_>,
     ) {
-        let tied = ties.select(states);
-        let keys = tied.clone().map(|(state, _)| state.key());
-        self.recent_merges.note(within, keys.collect());
+        let tied: Vec<Tied> = ties.select(states).collect();
+        self.recent_merges.note(within, tied.iter().map(|it| it.key.clone()).collect());
         // With two nodes, the only peer has sent the command itself, and so has all of it.
         let nodes = count_keepers(view);
         if nodes > 2
             && view.others().nth(1).is_some()
-            && self.outbound.atomic_writes().may_keep(bytes)
+            && self.outbound.atomic_writes().may_keep(encoded.bytes.len())
         {
-            let to_tied = |(it, hops): (&ReceivedState<'_>, u8)| Tied {
-                key: it.key(),
-                state: it.state.to_key().into_owned(),
-                hops,
-                is_new: true,
-            };
-            let tied = tied.map(to_tied).collect();
             // `needs` names the batches that a frame had to wait for. Every receiver of a batch has
             // waited for them, but an answer in a round went to this node alone.
             let follows =
                 if ties.are_of(OF_ANSWER) { VersionVector::new() } else { ties.needs.clone() };
-            self.outbound.note_atomic_write(within.clone(), follows, tied, bytes, nodes);
+            self.outbound.note_atomic_write(within.clone(), follows, tied, encoded, nodes);
         }
     }
 }

@@ -17,7 +17,7 @@
 //! Without the count of hops, nodes would send a tied state back and forth for as long as
 //! confirmations lag.
 
-use crate::wire::batch::DbKey;
+use crate::wire::batch::{DbKey, EncodedStates};
 use crate::wire::{Tied, VersionVector, vector};
 use foldhash::fast::FixedState;
 use headcount_base::Name;
@@ -27,8 +27,8 @@ use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 /// Memory limit for remembered atomic writes. Beyond it the oldest are discarded, and a peer may
 /// see only a part of a command.
 const BYTES_MAX: usize = 4 << 20;
-/// In memory, a key takes several times as much as in a frame.
-const EXPANSION: usize = 4;
+/// A larger frame is not remembered, because it would displace too many others.
+const FRAME_BYTES_MAX: usize = BYTES_MAX / 4;
 
 /// States that were merged atomically.
 #[derive(Debug)]
@@ -40,6 +40,9 @@ struct AtomicWrite {
     /// The batches that the nodes of this group merge before this write.
     follows: VersionVector,
     deltas: Vec<Tied>,
+    /// All states of the frame, and their number. They are decoded only if a peer asks for them.
+    encoded: Box<[u8]>,
+    count: u32,
     bytes: usize,
 }
 
@@ -66,18 +69,18 @@ pub(crate) struct AtomicWrites {
 impl AtomicWrites {
     /// Whether the deltas of a frame of this many bytes may fit into the memory limit.
     pub(crate) fn may_keep(&self, bytes: usize) -> bool {
-        bytes < BYTES_MAX / EXPANSION
+        bytes < FRAME_BYTES_MAX
     }
 
-    /// Records deltas that were merged atomically, from a frame of `bytes`. `within` is their upper
-    /// bound, `follows` is what the whole group merges before them, and `nodes` is the number of
-    /// nodes that they can have passed.
+    /// Records deltas that were merged atomically, from a frame with these `states`. `within` is
+    /// their upper bound, `follows` is what the whole group merges before them, and `nodes` is the
+    /// number of nodes that they can have passed.
     pub(crate) fn note(
         &mut self,
         within: VersionVector,
         follows: VersionVector,
         mut deltas: Vec<Tied>,
-        bytes: usize,
+        states: EncodedStates<'_>,
         nodes: usize,
     ) {
         // A new state has come from its writer through `hops` distinct nodes. After that many hops,
@@ -89,10 +92,19 @@ impl AtomicWrites {
         for Tied { key, .. } in deltas.iter().filter(|tied| tied.is_new) {
             *self.keys.entry(key.clone()).or_default() += 1;
         }
-        let bytes = deltas.len() * (size_of::<Tied>() + size_of::<DbKey>()) + EXPANSION * bytes;
+        let bytes = deltas.len() * (size_of::<Tied>() + size_of::<DbKey>()) + states.bytes.len();
         self.bytes += bytes;
         self.last += 1;
-        self.writes.push_back(AtomicWrite { number: self.last, within, follows, deltas, bytes });
+        let (number, encoded, count) = (self.last, states.bytes.into(), states.count);
+        self.writes.push_back(AtomicWrite {
+            number,
+            within,
+            follows,
+            deltas,
+            encoded,
+            count,
+            bytes,
+        });
         while self.bytes > BYTES_MAX {
             self.drop_first();
         }
@@ -159,8 +171,13 @@ impl AtomicWrites {
         let later = self.after(std::mem::replace(sent, self.last));
         for write in later.filter(|write| !vector::covers(has, &write.within)) {
             vector::join(&mut bound, &write.within);
-            for Tied { key, state, hops, .. } in &write.deltas {
-                lacked.entry((key.clone(), hops + 1)).or_default().merge(state, Tombstones::KEEP);
+            // The frame was decoded when it arrived, so this cannot fail.
+            let states = EncodedStates { bytes: &write.encoded, count: write.count }.read();
+            let states = states.unwrap_or_default();
+            for Tied { key, position, hops, .. } in &write.deltas {
+                let Some(tied) = states.get(*position as usize) else { continue };
+                let merged = lacked.entry((key.clone(), hops + 1)).or_default();
+                merged.merge(&tied.state.to_key(), Tombstones::KEEP);
             }
         }
         (lacked, bound)
@@ -194,12 +211,17 @@ fn release_key(keys: &mut HashMap<DbKey, u32, FixedState>, key: &DbKey) -> bool 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use headcount_base::Replica;
+    use crate::wire::batch::Deltas;
+    use headcount_base::{Replica, Stamp};
+    use headcount_crdt::Delta;
 
     /// Each node gets two keys from the one before it, and no member confirms anything.
     #[test]
     fn keys_are_forwarded_until_they_can_have_passed_every_node() {
-        let tied = |(key, hops)| Tied { key, state: Key::default(), hops, is_new: true };
+        let tied = |(key, hops)| Tied { key, position: 0, hops, is_new: true };
+        let mut frame = Deltas::new(Stamp::NEVER);
+        assert!(frame.try_push(0, b"a", &Delta::Key(&Key::default())));
+        let frame = frame.finish(&());
         let keys = [b"a", b"b"].map(|name| (0, Name::from_slice(name)));
         for nodes in 3..8 {
             let mut sent: Vec<_> = keys.iter().map(|key| (key.clone(), 0)).collect();
@@ -209,7 +231,7 @@ mod tests {
                     VersionVector::from([(Replica { node: 1, epoch: 1 }, 1)]),
                     VersionVector::new(),
                     sent.drain(..).map(tied).collect(),
-                    0,
+                    EncodedStates { bytes: &frame, count: 1 },
                     nodes,
                 );
                 sent.extend(atomic_writes.lacked_by(&VersionVector::new(), &mut 0).0.into_keys());

@@ -14,6 +14,7 @@ mod drain;
 mod round_cost;
 mod shared_batches;
 
+use super::wire::batch::EncodedStates;
 use super::wire::batch::{BatchBuffers, BatchHead, DbKey, Deltas};
 use super::wire::message::KIND_BATCH;
 use super::wire::{EncodedFrame, Tied, VersionVector};
@@ -96,11 +97,11 @@ impl Outbound {
         &mut self,
         within: VersionVector,
         follows: VersionVector,
-        states: Vec<Tied>,
-        bytes: usize,
+        tied: Vec<Tied>,
+        states: EncodedStates<'_>,
         nodes: usize,
     ) {
-        self.atomic_writes.note(within, follows, states, bytes, nodes);
+        self.atomic_writes.note(within, follows, tied, states, nodes);
     }
 
     /// Takes the keys that this node's multi-key commands have changed in the batches since the

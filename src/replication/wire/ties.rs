@@ -6,7 +6,6 @@ use super::frame::EncodedFrame;
 use super::packet::Packet;
 use super::packet_body::{Fields, PacketBody, append};
 use super::vector::VersionVector;
-use headcount_crdt::Key;
 use serde::{Deserialize, Serialize};
 
 /// Maximum number of keys that the ties of a batch name. Beyond it, as after FLUSHALL, the batch
@@ -40,7 +39,8 @@ pub struct Ties {
 #[derive(Debug)]
 pub(crate) struct Tied {
     pub(crate) key: DbKey,
-    pub(crate) state: Key,
+    /// The position of the state in its frame.
+    pub(crate) position: u32,
     /// How many nodes have forwarded the state since it was written or pulled.
     pub(crate) hops: u8,
     /// False once a batch of this node has named the frame of this state as needed.
@@ -80,15 +80,16 @@ impl Ties {
         self.seq == seq
     }
 
-    /// Iterates over the tied states of the frame, each with the number of nodes that have
-    /// forwarded it.
-    pub(crate) fn select<'s, 'f>(
-        &self,
-        states: &'s [ReceivedState<'f>],
-    ) -> impl Iterator<Item = (&'s ReceivedState<'f>, u8)> + Clone {
-        self.positions.iter().enumerate().filter_map(|(at, position)| {
-            let state = states.get(usize::try_from(*position).ok()?)?;
-            Some((state, self.hops.get(at).copied().unwrap_or(0)))
+    /// Iterates over the tied states of the frame.
+    pub(crate) fn select(&self, states: &[ReceivedState<'_>]) -> impl Iterator<Item = Tied> {
+        self.positions.iter().enumerate().filter_map(|(at, &position)| {
+            let key = states.get(usize::try_from(position).ok()?)?.key();
+            Some(Tied {
+                key,
+                position,
+                hops: self.hops.get(at).copied().unwrap_or(0),
+                is_new: true,
+            })
         })
     }
 
