@@ -26,9 +26,6 @@ pub(crate) const HOUSEKEEPING_MS: u64 = 1_000;
 /// stall, with a heartbeat interval before and after it, does not make a peer seem silent.
 const LATE_MS: u64 = 400;
 
-/// A tick follows a local write after this long at the latest.
-const LONE_DRAINS_MS: u64 = 100;
-
 /// How soon peers have to get a write for which no client waits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Urgency {
@@ -176,13 +173,11 @@ impl Ticks {
     /// Lowers the signal of local writes for a drain that takes the place of a tick. Returns false,
     /// and does nothing, if these writes need a tick.
     pub fn begin_lone_drain(&mut self, written: &WriteSignal, tick_ms: u64, now: Now) -> bool {
-        let tick_due_ms = self.last_ms + LONE_DRAINS_MS;
-        if self.follows_drains || now.mono_ms >= tick_due_ms {
+        if self.follows_drains {
             return false;
         }
         self.lower(written);
         self.pace_drain(tick_ms, now.mono_ms);
-        self.wake_by(tick_due_ms);
         true
     }
 
@@ -353,7 +348,7 @@ mod tests {
     }
 
     #[test]
-    fn lone_drains_are_paced_and_followed_by_a_tick() {
+    fn lone_drains_are_paced_and_make_no_tick_due() {
         let at = |ms| Now::new(UnixMs::ZERO, MonoMs::new(ms));
         let (mut ticks, written) = (Ticks::new(at(0)), WriteSignal::default());
         ticks.plan(MonoMs::NEVER, &ReplicationSettings::for_tests(1));
@@ -362,8 +357,7 @@ mod tests {
         ticks.follows_drains = false;
         assert!(ticks.begin_lone_drain(&written, 5, at(10)) && !written.is_raised());
         assert_eq!(ticks.drain_ms_for(Urgency::Count), MonoMs::new(15));
-        assert!(ticks.due_ms(false) <= MonoMs::new(LONE_DRAINS_MS));
-        assert!(!ticks.begin_lone_drain(&written, 5, at(LONE_DRAINS_MS)));
+        assert_eq!(ticks.due_ms(false), ticks.planned_ms);
     }
 
     #[test]

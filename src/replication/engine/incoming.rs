@@ -16,7 +16,7 @@ use crate::wire::{OF_ANSWER, Packet, PeerFrame, Ties, VersionVector, batch};
 use headcount_base::{NodeId, Replica, Stamp};
 use headcount_store::Keyspace;
 
-/// A batch of up to this size may be acknowledged after a longer delay, which saves traffic.
+/// A batch of up to this size may be left to the next heartbeat to acknowledge.
 const LIGHT_BATCH_BYTES: usize = 512;
 /// A batch with up to this many deltas is decoded in one piece, which takes 300 bytes for each
 /// delta. A longer batch is decoded in several pieces.
@@ -204,7 +204,7 @@ impl ReplicationEngine {
             // The batch may forward other nodes' states. `may` has to cover them before the merge.
             ties.iter().for_each(|ties| self.logs.versions.expect(&ties.may));
             let view = self.membership.view();
-            self.logs.note_atomic_batch(view, (sender, head.seq), ties, &deltas, bytes);
+            self.logs.note_atomic_batch(view, (sender, head.seq), ties, &deltas, states);
             self.merger.merge(&mut target!(self, keyspace, now), &deltas, &mut merged);
         }
         self.note_merged(keyspace, &merged, within, now);
@@ -216,7 +216,9 @@ impl ReplicationEngine {
             let needs_report = self.membership.view().is_in_my_group(node)
                 && !peer.is_far()
                 && !self.membership.settings().survives;
-            self.ticks.wake_by(peer.ack_batch(is_light && !needs_report, needs_report, now));
+            if needs_report || !is_light {
+                self.ticks.wake_by(peer.ack_batch(needs_report, now));
+            }
             peer.sync.fetch(merged.gap_keys.into_iter());
             let is_first_gap = merged.has_gap && self.logs.versions.held(sender) + 1 == head.seq;
             peer.sync.note_batch((sender, head.seq), is_first_gap);
@@ -238,7 +240,8 @@ impl ReplicationEngine {
         now: Now,
     ) -> Result<(), InputFault> {
         self.ticks.wake_soon();
-        let (head, states) = batch::read_answer(payload)?;
+        let (head, encoded) = batch::split_answer(payload)?;
+        let states = encoded.read()?;
         let survey = Survey::default().with(keyspace, &states);
         self.accept_states(keyspace, node, (survey, Stamp::NEVER), now)?;
         // This node's upper bound (`may`) has to cover these states before any is in the store.
@@ -246,7 +249,7 @@ impl ReplicationEngine {
         let ties = self.peers.get_mut(&node).and_then(|peer| peer.take_ties(OF_ANSWER));
         let ties = ties.unwrap_or_else(|| Ties::all(head.states));
         let within = if ties.may.is_empty() { &head.may } else { &ties.may };
-        self.logs.note_atomic_write(self.membership.view(), within, &ties, &states, payload.len());
+        self.logs.note_atomic_write(self.membership.view(), within, &ties, &states, encoded);
         let mut merged = MergedFrame::default();
         self.merger.merge(&mut target!(self, keyspace, now), &states, &mut merged);
         self.note_merged(keyspace, &merged, || head.may.clone(), now);

@@ -4,8 +4,9 @@
 //! later than its deadline, so extending a deadline only writes the entry. Reads never see expired
 //! data, whether it has been reclaimed or not.
 
-use super::keyspace::{Keyspace, db_of};
+use super::keyspace::{Keyspace, db_of, lock_number};
 use super::shard::Shard;
+use super::shard_count::shard_count;
 use crate::forms::NEVER_EXPIRES;
 use crate::key::KeyRef;
 use std::ops::Range;
@@ -62,6 +63,27 @@ impl ExpirySweep {
     }
 }
 
+/// For each shard of a database, a time before which nothing in it expires. A sweep reads these
+/// instead of locking every shard, which takes a cache miss for each.
+#[derive(Debug)]
+pub(crate) struct ShardExpiries(Box<[AtomicU64]>);
+
+impl Default for ShardExpiries {
+    fn default() -> ShardExpiries {
+        ShardExpiries((0..shard_count()).map(|_| AtomicU64::new(NEVER_EXPIRES)).collect())
+    }
+}
+
+impl ShardExpiries {
+    /// The caller holds the shard exclusively.
+    #[inline]
+    pub(super) fn lower(&self, shard: usize, at_ms: u64) {
+        if at_ms < self.0[shard].load(Ordering::Relaxed) {
+            self.0[shard].store(at_ms, Ordering::SeqCst);
+        }
+    }
+}
+
 /// How long an expiry step waits for a script, before it leaves its work to the next one.
 const PATIENCE: Duration = Duration::from_millis(1);
 
@@ -113,15 +135,21 @@ impl Expirer<'_> {
 
     fn expire_some(self, now_ms: u64, budget: usize) -> usize {
         let previous_ms = self.keyspace.sweep.begin();
-        let locks: Vec<u32> = self.keyspace.locks_in_use().collect();
+        let databases: Vec<_> = self.keyspace.all_databases().collect();
         let start = self.keyspace.sweep.next.load(Ordering::Relaxed) as usize;
         let (mut done, mut earliest_ms) = (0, NEVER_EXPIRES);
-        for at in (start..start + locks.len()).map(|at| at % locks.len()) {
-            let shard = self.keyspace.shard(locks[at]);
-            let mut next_ms = shard.read().next_expiry_ms();
+        let count = databases.len() * shard_count();
+        let start = start.min(count);
+        for at in (start..count).chain(0..start) {
+            let ((db, database), number) = (databases[at / shard_count()], at % shard_count());
+            let expiry = &database.tally.expiries.0[number];
+            let mut next_ms = expiry.load(Ordering::SeqCst);
             if next_ms <= now_ms {
-                done += self.expire_shard(locks[at], now_ms, budget.saturating_sub(done));
-                next_ms = shard.read().next_expiry_ms();
+                let lock = lock_number(db, number as u32);
+                done += self.expire_shard(lock, now_ms, budget.saturating_sub(done));
+                let shard = self.keyspace.shard(lock).read();
+                next_ms = shard.next_expiry_ms();
+                expiry.store(next_ms, Ordering::SeqCst);
             }
             earliest_ms = earliest_ms.min(next_ms);
             if done >= budget {

@@ -4,6 +4,7 @@
 //! the sums locks only the stale shards, and adds what has changed in them. So writers share no
 //! counter, and nobody sees the counts of a shard in the middle of a transaction.
 
+use super::expiry::ShardExpiries;
 use super::mark::DirtyShards;
 use super::shard_count::shard_count;
 use parking_lot::Mutex;
@@ -44,10 +45,11 @@ impl Sub for KeyCounts {
     }
 }
 
-/// The counts of a database's shards, as each has last reported them.
+/// The counts and earliest expiries of a database's shards, as each has last reported them.
 #[derive(Debug, Default)]
 pub(crate) struct Tally {
     stale: DirtyShards,
+    pub(super) expiries: ShardExpiries,
     /// No other lock is taken while this one is held.
     reported: Mutex<Reported>,
 }
@@ -97,6 +99,14 @@ pub(super) struct TallyPlace(Option<(Arc<Tally>, usize)>);
 impl TallyPlace {
     pub(super) fn new(tally: &Arc<Tally>, shard: usize) -> TallyPlace {
         TallyPlace(Some((tally.clone(), shard)))
+    }
+
+    /// Records that something may expire at `at_ms`. The caller holds the shard exclusively.
+    #[inline]
+    pub(super) fn lower_expiry(&self, at_ms: u64) {
+        if let Some((tally, shard)) = &self.0 {
+            tally.expiries.lower(*shard, at_ms);
+        }
     }
 
     /// Records that the counts have changed. The caller holds the shard exclusively.

@@ -244,6 +244,7 @@ impl Shard {
             && let Some(moved) = self.table.at(position)
         {
             self.expiry_tree.lower(position, moved.next_sweep_ms());
+            self.tally.lower_expiry(moved.next_sweep_ms());
         }
         self.expiry_tree.pop(self.table.len());
         Some(entry)
@@ -303,6 +304,7 @@ impl Shard {
     /// Replaces the entries by those taken out of another shard. Watchers stay, and are notified.
     pub(crate) fn put_all(&mut self, other: Shard, sweep: &ExpirySweep) {
         // A running sweep may have passed this shard, and not yet the other one.
+        self.tally.lower_expiry(other.next_expiry_ms());
         sweep.lower(other.next_expiry_ms());
         self.replace(other);
         self.notify_all_watchers();
@@ -353,6 +355,7 @@ impl Shard {
         };
         if !is_noted {
             self.expiry_tree.lower(position, after.next_sweep_ms);
+            self.tally.lower_expiry(after.next_sweep_ms);
             sweep.lower(after.next_sweep_ms);
         }
     }
