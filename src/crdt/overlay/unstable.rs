@@ -8,6 +8,7 @@ use crate::GcCycle;
 use headcount_base::Tag;
 use headcount_base::hash::NameHasher;
 use std::collections::{BTreeMap, HashMap};
+use std::hash::{BuildHasher, Hasher};
 
 /// An overlay cell that some nodes may not have yet, and that therefore keeps its tag.
 #[derive(Clone, Debug)]
@@ -26,10 +27,53 @@ impl<V: PartialEq> PartialEq for UnstableCell<V> {
     }
 }
 
+/// So many neighbouring bits get neighbouring buckets, because BITFIELD writes them together.
+const RUN_BITS: u32 = 16;
+
+#[derive(Clone, Debug, Default)]
+struct CellHashes(NameHasher);
+
+struct CellHasher {
+    of_run: <NameHasher as BuildHasher>::Hasher,
+    within_run: u64,
+}
+
+impl BuildHasher for CellHashes {
+    type Hasher = CellHasher;
+
+    #[inline]
+    fn build_hasher(&self) -> CellHasher {
+        CellHasher { of_run: self.0.build_hasher(), within_run: 0 }
+    }
+}
+
+impl Hasher for CellHasher {
+    fn write(&mut self, bytes: &[u8]) {
+        self.of_run.write(bytes);
+    }
+
+    #[inline]
+    fn write_u32(&mut self, position: u32) {
+        self.of_run.write_u32(position / RUN_BITS);
+        self.within_run += u64::from(position % RUN_BITS);
+    }
+
+    #[inline]
+    fn write_u64(&mut self, number: u64) {
+        self.of_run.write_u64(number);
+    }
+
+    /// The table takes its bucket from the lowest bits, and tells keys apart by the highest seven.
+    #[inline]
+    fn finish(&self) -> u64 {
+        self.of_run.finish().wrapping_add(self.within_run) ^ self.within_run << 57
+    }
+}
+
 /// Unstable cells by their keys.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct UnstableCells<C: OverlayCells> {
-    narrow: HashMap<C::Key, UnstableCell<C::Value>, NameHasher>,
+    narrow: HashMap<C::Key, UnstableCell<C::Value>, CellHashes>,
     /// The wide cells are kept apart, so that they can be visited without the others.
     wide: BTreeMap<C::Key, UnstableCell<C::Value>>,
 }
