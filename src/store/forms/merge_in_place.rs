@@ -143,7 +143,7 @@ impl Entry {
                 }
                 None => self
                     .deletion(context.me)
-                    .filter(|it| it.added == 0)
+                    .filter(|it| it.added == 0 && !self.has_superseded())
                     .map(|it| (it.created, it.deadline))?,
             };
             deadline = Some(mine).filter(|it| !it.had_passed_at(theirs.created))?;
