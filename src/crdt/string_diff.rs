@@ -10,6 +10,8 @@ use std::ops::Range;
 /// Strings are compared in blocks of this size, and blocks that differ in pieces of the next size.
 const BLOCK_BYTES: usize = 4096;
 const PIECE_BYTES: usize = 32;
+/// A copy that has to grow gets this fraction of its length as room for later appends.
+const SPARE_DIVISOR: usize = 16;
 
 /// The whole state of a key with a long string, encoded against the string that the sender has last
 /// sent for that key.
@@ -52,7 +54,11 @@ impl StringDiff<'_> {
     /// Changes the sender's earlier string into the present one, and returns the key's state.
     /// Returns `None` if the earlier string is too short.
     pub fn apply<'c>(&self, copy: &'c mut Vec<u8>) -> Option<Plain<'c>> {
-        (self.patch.write_into(copy) && self.len <= copy.len()).then_some(())?;
+        let len = self.patch.len_after(copy.len()).filter(|len| self.len <= *len)?;
+        if copy.capacity() < len {
+            copy.reserve_exact(len + len / SPARE_DIVISOR - copy.len());
+        }
+        self.patch.write_into(copy).then_some(())?;
         copy.truncate(self.len);
         let StringDiff { id, deadline, written: Tag { stamp: created, replica }, .. } = *self;
         Some(Plain { id, deadline, replica, created, base: Some(copy), counted: None })

@@ -57,6 +57,8 @@ pub(crate) fn load(node: &Node, files: &DataFiles) -> Result<LoadedData, String>
     }
     let redone = load.redo(files, recovered.last)?;
     let replica_state = load.replay.into_replica_state();
+    // Only the replay needed these copies, and they count towards `maxmemory`.
+    node.keyspace.sent_strings.clear();
     if files.exist() {
         let bytes = node.disk().map_or(0, |disk| disk.stats.loading_bytes.load(Relaxed));
         tracing::info!(

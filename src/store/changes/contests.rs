@@ -18,13 +18,12 @@ impl Contests<'_> {
         let may_contest = match theirs {
             DecodedState::Plain(plain) => plain.base.is_some(),
             DecodedState::Members(.., delta) => matches!(delta, MembersDelta::Stream(_)),
-            DecodedState::Key(_) => true,
+            DecodedState::Key(_) | DecodedState::Diff(_) => true,
             DecodedState::Count(_)
             | DecodedState::Deletion(_)
             | DecodedState::Cells(_)
             | DecodedState::FieldCount(..)
-            | DecodedState::Patch(_)
-            | DecodedState::Diff(_) => false,
+            | DecodedState::Patch(_) => false,
         };
         if !may_contest {
             return;
@@ -78,6 +77,7 @@ fn live_string_tag(state: &DecodedState<'_>, at_ms: u64) -> Option<Tag> {
         DecodedState::Plain(plain) if !plain.deadline.is_past(at_ms) => {
             plain.base.map(|_| Tag::new(plain.created, plain.replica))
         }
+        DecodedState::Diff(diff) if !diff.deadline.is_past(at_ms) => Some(diff.written),
         DecodedState::Key(key) => {
             let newest = key.newest().filter(|newest| !newest.is_past(at_ms))?;
             Some(newest.counter().base().get()?.0)

@@ -5,6 +5,7 @@
 //! causal gap, and pulls the key.
 
 use super::merge::MergeOutcome;
+use crate::forms::ChangedParts;
 use crate::key::KeyRef;
 use crate::table::{Keyspace, SentBy, SentString};
 use headcount_base::{Stamp, Tag};
@@ -12,20 +13,27 @@ use headcount_crdt::{DecodedState, Delta, Plain, StringDiff, StringPatch};
 
 /// A shorter string is sent whole.
 const DIFFED_MIN_BYTES: usize = 4 << 10;
-/// A node begins no diffs that would take its copies beyond this size, or beyond this fraction of
+/// A node keeps no string that would take its copies beyond this size, or beyond this fraction of
 /// the memory that `maxmemory` leaves.
 const COPIES_MAX_BYTES: u64 = 128 << 20;
 const FREE_MEMORY_DIVISOR: u64 = 4;
 
+/// What an entry knows about the latest edits of its string.
+pub(super) struct StringEdits {
+    /// Whether another node edits the string too, so that it gets a copy.
+    pub(super) is_contended: bool,
+    /// The changes since the last drain, if this node has made all of them.
+    pub(super) parts: Option<Box<ChangedParts>>,
+}
+
 impl Keyspace {
-    /// Passes the delta of a key to `sink`, as a diff if it is a long string that has a copy. A
-    /// string gets a copy if it `is_contended`.
+    /// Passes the delta of a key to `sink`, as a diff if it is a long string with a copy.
     #[inline]
     pub(super) fn diff_if_long(
         &self,
         (db, name): (u16, &[u8]),
         delta: &Delta<'_>,
-        is_contended: bool,
+        edits: StringEdits,
         now_ms: u64,
         sink: impl FnOnce(&Delta<'_>),
     ) {
@@ -33,7 +41,7 @@ impl Keyspace {
             Delta::Plain(plain @ Plain { base: Some(string), counted: None, .. })
                 if string.len() >= DIFFED_MIN_BYTES && self.history.has_upgraded_peers() =>
             {
-                self.diff(KeyRef::new(db, name), plain, is_contended, now_ms)
+                self.diff(KeyRef::new(db, name), plain, edits, now_ms)
             }
             _ => None,
         };
@@ -48,37 +56,47 @@ impl Keyspace {
         &self,
         key: KeyRef<'_>,
         plain: &Plain<'p>,
-        is_contended: bool,
+        StringEdits { is_contended, parts }: StringEdits,
         now_ms: u64,
     ) -> Option<StringDiff<'p>> {
         let (string, by) = (plain.base?, SentBy { lock: self.lock_of(key), sender: self.me() });
         let earlier = self.sent_strings.take(by, key.name);
-        let free_bytes = self.memory.get().map_or(u64::MAX, |it| it.free_bytes());
         // Each of the other writers needs about as much again.
-        let needed_bytes = (self.sent_strings.bytes() + 3 * string.len()) as u64;
-        let fits = needed_bytes <= COPIES_MAX_BYTES.min(free_bytes / FREE_MEMORY_DIVISOR);
+        let fits = self.has_room_for_copy(3 * string.len());
         let sent = (fits && (is_contended || earlier.is_some())).then(|| self.stamp(now_ms))?;
         let new = || is_contended.then(|| SentString { opened: sent, ..SentString::default() });
         let mut copy = earlier.filter(|it| it.lasts_until(sent)).or_else(new)?;
 
-        let parts = StringDiff::parts_between(&copy.bytes, string);
+        let parts = parts.filter(|_| plain.replica == by.sender);
+        let since_copy = parts.filter(|it| copy.written == Tag::new(it.from, by.sender));
+        let parts = since_copy.and_then(|it| it.into_parts(string));
+        let parts = parts.unwrap_or_else(|| StringDiff::parts_between(&copy.bytes, string));
+        let written = Tag::new(plain.created, plain.replica);
         let diff = StringDiff {
             id: plain.id,
             deadline: plain.deadline,
-            written: Tag::new(plain.created, plain.replica),
+            written,
             len: string.len(),
             patch: StringPatch { replica: by.sender, from: copy.sent, stamp: sent, parts },
         };
         diff.apply(&mut copy.bytes)?;
-        self.sent_strings.put(by, key.name, SentString { sent, used_ms: now_ms, ..copy });
+        self.sent_strings.put(by, key.name, SentString { written, sent, used_ms: now_ms, ..copy });
         Some(diff)
     }
 
-    /// Applies a diff to its sender's copy, and passes the resulting state to `merge`.
+    pub(super) fn has_room_for_copy(&self, bytes: usize) -> bool {
+        let free_bytes = self.memory.get().map_or(u64::MAX, |it| it.free_bytes());
+        let needed_bytes = self.sent_strings.bytes().saturating_add(bytes) as u64;
+        needed_bytes <= COPIES_MAX_BYTES.min(free_bytes / FREE_MEMORY_DIVISOR)
+    }
+
+    /// Applies a diff to its sender's copy, and passes the resulting state to `merge`. The copy is
+    /// dropped unless it `is_kept`.
     pub(super) fn merge_diff(
         &self,
         key: KeyRef<'_>,
         diff: &StringDiff<'_>,
+        is_kept: bool,
         now_ms: u64,
         merge: impl FnOnce(&DecodedState<'_>) -> MergeOutcome,
     ) -> MergeOutcome {
@@ -96,7 +114,10 @@ impl Keyspace {
         };
         let Some(state) = diff.apply(&mut copy.bytes) else { return MergeOutcome::GAP };
         let merged = merge(&DecodedState::Plain(state));
-        self.sent_strings.put(by, key.name, SentString { sent, used_ms: now_ms, ..copy });
+        if is_kept {
+            let copy = SentString { written: diff.written, sent, used_ms: now_ms, ..copy };
+            self.sent_strings.put(by, key.name, copy);
+        }
         merged
     }
 }

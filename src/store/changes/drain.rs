@@ -8,6 +8,7 @@
 //! delaying everybody's writes, a partial drain skips the shards that the script holds. The script
 //! releases its shards only between two partial drains.
 
+use super::diffs::StringEdits;
 use super::merge_key::is_stable;
 use crate::forms::{DIRTY, Entry, GROUPED, PARTLY_DIRTY, State};
 use crate::locks::sync::{RwLockWriteGuard, leave_to_others};
@@ -275,11 +276,14 @@ impl<'a> Drain<'a> {
             && self.keyspace.history.drains_patches()
             && entry.drain_patch(me, &mut sink))
         {
-            let (keyspace, is_contended) = (self.keyspace, entry.is_contended());
+            let edits =
+                StringEdits { is_contended: entry.is_contended(), parts: entry.forget_parts() };
+            let keyspace = self.keyspace;
             entry.drain(me, &stable, dirty.since, Some(peers), |name, delta| match is_multi_key {
                 true => sink(name, delta),
-                false => keyspace
-                    .diff_if_long((db, name), delta, is_contended, now_ms, |it| sink(name, it)),
+                false => {
+                    keyspace.diff_if_long((db, name), delta, edits, now_ms, |it| sink(name, it))
+                }
             });
         }
         entry.state.shrink_emptied();

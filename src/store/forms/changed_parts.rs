@@ -13,7 +13,7 @@ const JOINED_MIN: usize = 64;
 #[derive(Debug)]
 pub(crate) struct ChangedParts {
     /// Stamp of the string at the last drain.
-    pub(super) from: Stamp,
+    pub(crate) from: Stamp,
     /// Stamp of the key's deadline at that drain.
     pub(super) deadline_stamp: Stamp,
     /// The changed ranges, which may overlap.

@@ -1,5 +1,6 @@
 //! Changes of a string in place.
 
+use super::changed_parts::ChangedParts;
 use super::entry::{Entry, StringEncoding};
 use super::extras::DeadlineWriter;
 use super::flags::{DIRTY, GROUPED, PARTLY_DIRTY, SHARES_STRING_STAMP};
@@ -61,8 +62,11 @@ impl Entry {
         matches!(&*self.state, State::Growing(it) if it.has_sole_writer()) && !self.is_of_another()
     }
 
+    /// Whether this node and another one edit the string at the same time. Strings that SET has
+    /// written seldom resemble each other.
     pub(crate) fn is_contended(&self) -> bool {
-        matches!(&*self.state, State::Growing(it) if it.is_contended())
+        self.encoding == StringEncoding::Grown
+            && matches!(&*self.state, State::Growing(it) if it.is_contended())
     }
 
     /// Prepares for the merge of a string with the stamp `rival`. Returns false if that string
@@ -133,10 +137,9 @@ impl Entry {
         true
     }
 
-    /// Makes the next drain take the whole string.
-    pub(crate) fn forget_parts(&mut self) {
-        if let Some(State::Growing(growing)) = self.state.in_place() {
-            growing.log_whole();
-        }
+    /// Takes the changed ranges of a long string out, so that the next drain takes all of it.
+    pub(crate) fn forget_parts(&mut self) -> Option<Box<ChangedParts>> {
+        let Some(State::Growing(growing)) = self.state.in_place() else { return None };
+        growing.take_changed()
     }
 }

@@ -71,9 +71,9 @@ impl GrowingString {
         self.changed = Some(Box::new(ChangedParts::new(self.stamp, deadline_stamp)));
     }
 
-    /// Makes the next drain log the whole string.
-    pub(crate) fn log_whole(&mut self) {
-        self.changed = None;
+    /// Takes the changed ranges out, so that the next drain logs the whole string.
+    pub(crate) fn take_changed(&mut self) -> Option<Box<ChangedParts>> {
+        self.changed.take()
     }
 
     /// Edits the string, as the write with this stamp.

@@ -78,6 +78,7 @@ mod whole_key;
 
 pub use access_error::AccessError;
 pub use atomic_counter::AtomicCounter;
+pub(crate) use changed_parts::ChangedParts;
 pub use entry::StringEncoding;
 pub(crate) use entry::{Entry, NEVER_EXPIRES};
 pub(crate) use extras::DeadlineWriter;

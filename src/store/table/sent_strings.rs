@@ -1,6 +1,6 @@
 //! Copies of the long strings that nodes have lately sent as diffs.
 
-use headcount_base::{Name, Replica, Stamp};
+use headcount_base::{Name, Replica, Stamp, Tag};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 
@@ -21,6 +21,7 @@ pub(crate) struct SentBy {
 #[derive(Debug, Default)]
 pub(crate) struct SentString {
     pub(crate) bytes: Vec<u8>,
+    pub(crate) written: Tag,
     /// The sender's stamps of the first and the latest diff.
     pub(crate) opened: Stamp,
     pub(crate) sent: Stamp,
@@ -50,7 +51,7 @@ impl SentStrings {
     pub(crate) fn take(&self, by: SentBy, name: &[u8]) -> Option<SentString> {
         let mut copies = self.0.lock();
         let taken = copies.lists.get_mut(&by)?.remove(&Name::from_slice(name))?;
-        copies.bytes -= taken.bytes.len();
+        copies.bytes -= taken.bytes.capacity();
         Some(taken)
     }
 
@@ -61,13 +62,13 @@ impl SentStrings {
         let list = lists.entry(by).or_default();
         if copy.opened == copy.sent {
             let ended = list.extract_if(.., |_, it| !it.lasts_until(copy.sent));
-            ended.for_each(|(_, it)| *bytes -= it.bytes.len());
+            ended.for_each(|(_, it)| *bytes -= it.bytes.capacity());
         }
-        *bytes += copy.bytes.len();
-        *bytes -= list.insert(Name::from_slice(name), copy).map_or(0, |it| it.bytes.len());
+        *bytes += copy.bytes.capacity();
+        *bytes -= list.insert(Name::from_slice(name), copy).map_or(0, |it| it.bytes.capacity());
     }
 
-    /// The total length of the copies.
+    /// The memory that the copies take.
     pub(crate) fn bytes(&self) -> usize {
         self.0.lock().bytes
     }
@@ -77,7 +78,7 @@ impl SentStrings {
         let Copies { lists, bytes } = &mut *self.0.lock();
         lists.retain(|_, list| {
             let unused = list.extract_if(.., |_, it| it.used_ms.abs_diff(now_ms) >= KEPT_MS);
-            unused.for_each(|(_, it)| *bytes -= it.bytes.len());
+            unused.for_each(|(_, it)| *bytes -= it.bytes.capacity());
             !list.is_empty()
         });
     }

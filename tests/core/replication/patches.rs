@@ -105,6 +105,9 @@ struct Stores {
     /// Every string that a write has left on its node.
     written: BTreeSet<Option<Vec<u8>>>,
     now_ms: u64,
+    /// The time that each step takes, and the number of steps so far.
+    step_ms: u64,
+    steps: u64,
 }
 
 fn keyspace(node: usize) -> Keyspace {
@@ -123,15 +126,23 @@ fn shown(keyspace: &Keyspace, now_ms: u64) -> Option<Vec<u8>> {
 }
 
 impl Stores {
-    fn new() -> Stores {
+    fn new(step_ms: u64) -> Stores {
         let keyspaces: [Keyspace; NODES] = std::array::from_fn(keyspace);
         keyspaces.iter().for_each(|keyspace| keyspace.set_upgraded_peers(true));
         let (logs, in_flight) = Default::default();
-        Stores { keyspaces, logs, in_flight, written: [None].into(), now_ms: 1_000 }
+        Stores {
+            keyspaces,
+            logs,
+            in_flight,
+            written: [None].into(),
+            now_ms: 1_000,
+            step_ms,
+            steps: 0,
+        }
     }
 
     fn run(&mut self, step: &Step) {
-        self.now_ms += 60;
+        (self.now_ms, self.steps) = (self.now_ms + self.step_ms, self.steps + 1);
         let (key, now_ms) = (KeyRef::new(0, NAME), self.now_ms);
         let open = |node: usize| self.keyspaces[node].open(key, Mode::Exclusive, now_ms);
         let writer = match *step {
@@ -147,11 +158,11 @@ impl Stores {
                 return;
             }
             Step::Set(node) => {
-                open(node).set_string(key, &noise(5_000 + now_ms / 60), Deadline::Clear);
+                open(node).set_string(key, &noise(5_000 + self.steps), Deadline::Clear);
                 node
             }
             Step::Overwrite(node, offset) => {
-                overwrite(&self.keyspaces[node], offset, &now_ms.to_le_bytes(), now_ms);
+                overwrite(&self.keyspaces[node], offset, &self.steps.to_le_bytes(), now_ms);
                 node
             }
         };
@@ -237,8 +248,8 @@ fn steps(share: u32) -> impl Strategy<Value = Vec<Step>> {
     prop::collection::vec(step, 1..150)
 }
 
-fn agree_and_survive_a_restart(steps: &[Step]) {
-    let mut stores = Stores::new();
+fn agree_and_survive_a_restart(steps: &[Step], step_ms: u64) {
+    let mut stores = Stores::new(step_ms);
     [Step::Set(0), Step::Drain(0)].iter().chain(steps).for_each(|step| stores.run(step));
     stores.settle();
     let expected = shown(&stores.keyspaces[0], stores.now_ms);
@@ -252,13 +263,13 @@ fn agree_and_survive_a_restart(steps: &[Step]) {
 #[test]
 fn an_append_that_has_won_over_a_set_wins_again_in_a_replay() {
     use Step::{Deliver, Drain, Overwrite, Set};
-    agree_and_survive_a_restart(&[Set(1), Drain(1), Overwrite(0, None), Deliver(1, 0)]);
+    agree_and_survive_a_restart(&[Set(1), Drain(1), Overwrite(0, None), Deliver(1, 0)], 60);
 }
 
 /// The SET loses before the writer has been alone for long enough, and the next append comes after.
 #[test]
 fn a_set_that_loses_just_before_the_first_patch_loses_in_a_replay() {
-    let mut stores = Stores::new();
+    let mut stores = Stores::new(60);
     let key = KeyRef::new(0, NAME);
     for (node, now_ms) in [(0, 1_000), (1, 1_010)] {
         let mut keys = stores.keyspaces[node].open(key, Mode::Exclusive, now_ms);
@@ -278,7 +289,8 @@ proptest! {
     #[test]
     fn nodes_show_only_strings_that_were_written_and_agree_after_a_restart(
         steps in prop_oneof![steps(12), steps(1)],
+        step_ms in prop::sample::select(&[0, 10, 60][..]),
     ) {
-        agree_and_survive_a_restart(&steps);
+        agree_and_survive_a_restart(&steps, step_ms);
     }
 }
