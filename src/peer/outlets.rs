@@ -1,17 +1,17 @@
-//! Lets a serving thread send what its clients wait for: probes, and requests for acknowledgements.
-//! Waking the peers' thread for that would cost more than the sending does.
+//! Lets a serving thread send probes, requests for acknowledgements, and the writes of an idle
+//! node. Waking the peers' thread for that would cost more than the sending does.
 //!
 //! While the task of a dialled connection has nothing to send, it leaves its buffer in the
 //! connection's *outlet*. Another thread may then fill the buffer and write it, without waiting.
 //! Whatever the socket does not take at once, and any error, is left to the task.
 
 use super::outbox::WriteBuffer;
-use super::shared::{connection_to_wake, write_if_awaited};
+use super::shared::{connection_to_wake, drain_without_tick, write_if_awaited};
 use bytes::Buf;
 use headcount_base::{MonoMs, NodeId};
 use headcount_net::Stream;
 use headcount_node::{Cluster, DirectSender, Node};
-use headcount_replication::{ConnectionId, ReplicationEngine};
+use headcount_replication::{ConnectionId, Now, ReplicationEngine};
 use headcount_store::ScriptsBlocked;
 use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
@@ -85,10 +85,24 @@ impl Outlets {
         let probed = engine.probe(&node.keyspace, now);
         let asks_all = engine.exchange_acks(&node.keyspace, now);
         drop(beside_scripts);
+        let is_asked = |peer| asks_all || probed.contains(&peer);
+        self.write((node, cluster), engine, is_asked, connection_to_wake, now);
+    }
+
+    /// Writes the frames that the engine has for some peers. `connection_of` returns the connection
+    /// of a peer whose frames are due.
+    fn write(
+        &self,
+        (node, cluster): (&Node, &Cluster),
+        mut engine: MutexGuard<'_, ReplicationEngine>,
+        is_wanted: impl Fn(NodeId) -> bool,
+        connection_of: impl Fn(&mut ReplicationEngine, NodeId) -> Option<ConnectionId>,
+        now: Now,
+    ) {
         let mut outlets = self.of_connections.lock();
-        let is_asked = |outlet: &Outlet| asks_all || probed.contains(&outlet.peer);
+        let is_asked = |outlet: &Outlet| is_wanted(outlet.peer);
         for (id, outlet) in outlets.iter_mut().filter(|(_, outlet)| is_asked(outlet)) {
-            if connection_to_wake(&mut engine, outlet.peer) != Some(*id) {
+            if connection_of(&mut engine, outlet.peer) != Some(*id) {
                 continue;
             }
             if let Some(outbox) = outlet.outbox.as_mut().filter(|it| !it.has_remaining()) {
@@ -114,6 +128,26 @@ impl DirectSender for Outlets {
         let Some(beside_scripts) = node.keyspace.locks.block_scripts_now() else { return false };
         let Some(engine) = cluster.engine.try_lock() else { return false };
         self.send((node, cluster), beside_scripts, engine);
+        true
+    }
+
+    fn try_drain(&self, node: &Node, cluster: &Cluster) -> bool {
+        let Some(beside_scripts) = node.keyspace.locks.block_scripts_now() else { return false };
+        let Some(mut engine) = cluster.engine.try_lock() else { return false };
+        let now = cluster.now();
+        // The ticker goes on waiting for the next write, so this drain must not begin a pause.
+        let is_idle = engine.ticks.is_rested(engine.settings().tick_ms, now);
+        if !(is_idle && drain_without_tick(node, cluster, &mut engine, now)) {
+            return false;
+        }
+        drop(beside_scripts);
+        self.write(
+            (node, cluster),
+            engine,
+            |_| true,
+            |it, peer| it.connection_with_frames(peer),
+            now,
+        );
         true
     }
 }

@@ -12,7 +12,7 @@ use headcount_node::{Cluster, InternalConnector, Node};
 use headcount_replication::{
     ConnectionId, EncodedFrame, Greeting, InputFault, Now, ReplicationEngine,
 };
-use headcount_store::{Keyspace, ScriptsBlocked};
+use headcount_store::{DrainExtent, Keyspace, ScriptsBlocked};
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
@@ -306,6 +306,30 @@ pub(crate) fn connection_to_wake(
     peer: NodeId,
 ) -> Option<ConnectionId> {
     engine.connection_with_frames(peer).filter(|_| !engine.peers.defer_frames(peer))
+}
+
+/// Drains the writes so far. Returns false, and does nothing, if they need a tick. No script may
+/// run.
+pub(crate) fn drain_without_tick(
+    node: &Node,
+    cluster: &Cluster,
+    engine: &mut ReplicationEngine,
+    now: Now,
+) -> bool {
+    let (keyspace, tick_ms) = (&node.keyspace, engine.settings().tick_ms);
+    let is_lone = now.mono_ms < engine.next_wake_ms()
+        && !engine.logs.is_under_back_pressure()
+        && engine.ticks.begin_lone_drain(&keyspace.written, tick_ms, now);
+    if is_lone {
+        cluster.limit_written.lower();
+        cluster.update_written.lower();
+        engine.flush(keyspace, DrainExtent::Whole, now);
+        // Only a tick comes back for keys that the drain has left.
+        if keyspace.has_dirty() && !keyspace.written.is_raised() {
+            cluster.wake.notify_one();
+        }
+    }
+    is_lone
 }
 
 /// Has the disk thread write its records if peers wait for them, or before too many accumulate.

@@ -6,12 +6,12 @@ use super::joining;
 use super::keepalives::KeepaliveThread;
 use super::listener::warn_of_secret;
 use super::settings::{NodeIdentity, settings};
-use super::shared::{Cause, PeerContext, SECRET_CHANGED};
+use super::shared::{Cause, PeerContext, SECRET_CHANGED, drain_without_tick};
 use headcount_base::MonoMs;
 use headcount_config::Config;
 use headcount_node::CachedConfig;
 use headcount_replication::{Dial, Place, PrimarySettings, ReplicationEngine, Tunnel, Urgency};
-use headcount_store::{DrainExtent, WriteSignal};
+use headcount_store::WriteSignal;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Instant;
@@ -100,20 +100,11 @@ impl Ticker {
     async fn drain(&self) -> bool {
         let PeerContext { cluster, node, .. } = &*self.shared;
         let drained_ms = node.keyspace.locks.block_scripts_now().and_then(|beside| {
-            self.shared.engine_with_keys(&beside, |engine, keyspace, now| {
+            self.shared.engine_with_keys(&beside, |engine, _, now| {
                 engine.ticks.is_drain_due = false;
-                let tick_ms = engine.settings().tick_ms;
-                let is_lone = now.mono_ms < self.wake_ms(engine)
-                    && !engine.logs.is_under_back_pressure()
-                    && engine.ticks.begin_lone_drain(&keyspace.written, tick_ms, now);
-                if is_lone {
-                    cluster.limit_written.lower();
-                    cluster.update_written.lower();
-                    engine.flush(keyspace, DrainExtent::Whole, now);
-                }
-                // Only a tick comes back for keys that the drain has left.
-                let has_left_keys = keyspace.has_dirty() && !keyspace.written.is_raised();
-                (is_lone && !has_left_keys).then_some(now.mono_ms)
+                let is_lone = now.mono_ms < self.directory_due_ms
+                    && drain_without_tick(node, cluster, engine, now);
+                is_lone.then_some(now.mono_ms)
             })
         });
         let Some(drained_ms) = drained_ms else { return false };

@@ -233,6 +233,13 @@ impl Ticks {
         self.drains_ms[urgency as usize]
     }
 
+    /// Whether the last drain was so long ago that no pause would follow one now.
+    pub fn is_rested(&self, tick_ms: u64, now: Now) -> bool {
+        Urgency::ALL
+            .into_iter()
+            .all(|it| self.drain_ms_for(it) + it.pause_ms(tick_ms) <= now.mono_ms)
+    }
+
     /// Like [`Ticks::drain_ms_for`], for a caller that does not know how urgent its writes are.
     pub fn drain_ms(&self) -> MonoMs {
         self.drain_ms_for(Urgency::Limit)
@@ -358,6 +365,20 @@ mod tests {
         assert!(ticks.begin_lone_drain(&written, 5, at(10)) && !written.is_raised());
         assert_eq!(ticks.drain_ms_for(Urgency::Count), MonoMs::new(15));
         assert_eq!(ticks.due_ms(false), ticks.planned_ms);
+    }
+
+    #[test]
+    fn no_pause_follows_the_drain_of_a_rested_node() {
+        let mut ticks = Ticks::new(Now::new(UnixMs::ZERO, MonoMs::ZERO));
+        let mut drains = 0;
+        for now in (0..100).map(|ms| Now::new(UnixMs::ZERO, MonoMs::new(ms))) {
+            if ticks.is_rested(5, now) {
+                ticks.pace_drain(5, now.mono_ms);
+                drains += 1;
+                assert!(Urgency::ALL.iter().all(|it| ticks.drain_ms_for(*it) <= now.mono_ms));
+            }
+        }
+        assert_eq!(drains, 6);
     }
 
     #[test]

@@ -19,7 +19,6 @@ mod log_file;
 pub mod logging;
 pub mod open_files;
 mod output;
-mod queue;
 mod reconfigure;
 mod recording;
 mod requests;

@@ -299,8 +299,9 @@ impl<'b, 'c> Batch<'b, 'c> {
         let ResolvedRequest { entry, args, .. } = *request;
         let is_tracked = self.node.hot_keys.is_active() && !session.execution.in_script;
         let alone = is_tracked || alone(entry, args, self.config.get(&self.node.config));
-        // Only CLIENT LIST shows the sizes, and it is not FAST, so FAST commands can skip them.
         if !entry.command.flags.has(Flags::FAST) {
+            self.node.keyspace.written.relieve_deputy();
+            // Only CLIENT LIST shows the sizes, and it is not FAST.
             session.client.activity.set_request(args.iter().map(<[u8]>::len));
         }
         self.stopwatch.before(entry, alone, self.thread_stats);

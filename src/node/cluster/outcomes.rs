@@ -1,7 +1,7 @@
 //! Connects the clients of a serving thread that wait for peers with the replication engine.
 
 use super::Cluster;
-use crate::Node;
+use crate::{Node, yield_to_ready_tasks};
 use headcount_replication::QuorumOutcome;
 use headcount_replication::forwarding::Class;
 use std::time::Duration;
@@ -10,11 +10,16 @@ use tokio::sync::Notify;
 /// The longest time for which replies are held back to share a write with the reply to WAIT.
 const HOLDING: Duration = Duration::from_millis(10);
 
-/// Sends probes and requests for acknowledgements without waking the peers' thread.
+/// Sends to peers without waking the peers' thread.
 pub trait DirectSender: Send + Sync {
     /// Sends what clients wait for. Returns false, and does nothing, if that would have to wait for
     /// a script or for the engine. The caller holds no lock.
     fn try_send(&self, node: &Node, cluster: &Cluster) -> bool;
+
+    /// Sends the writes so far, and lowers their signal. Returns false, and does nothing, if the
+    /// node has sent others just before, or if a script or the engine is busy. The caller holds no
+    /// lock.
+    fn try_drain(&self, node: &Node, cluster: &Cluster) -> bool;
 }
 
 /// Asks the peers on behalf of the waiting clients of one thread, and wakes these clients. The
@@ -33,7 +38,8 @@ impl OutcomeRelay {
     /// Has to run on the clients' thread. In a cluster, it never returns.
     pub async fn run(&self, node: &Node) {
         let Some(cluster) = &node.cluster else { return };
-        tokio::join!(self.send(node, cluster), self.relay(cluster), self.end_holding());
+        let (sending, draining) = (self.send(node, cluster), drain_lone_writes(node, cluster));
+        tokio::join!(sending, draining, self.relay(cluster), self.end_holding());
     }
 
     /// Sends all writes so far, and asks the peers to confirm them at once.
@@ -102,6 +108,18 @@ impl OutcomeRelay {
             }
             self.wanted.notify_one();
             decided.await;
+        }
+    }
+}
+
+/// Sends the writes that this thread makes on an idle node.
+async fn drain_lone_writes(node: &Node, cluster: &Cluster) {
+    loop {
+        node.keyspace.written.raised_here().await;
+        // The writing client gets its reply first.
+        yield_to_ready_tasks().await;
+        if !cluster.sender.get().is_some_and(|sender| sender.try_drain(node, cluster)) {
+            node.keyspace.written.wake();
         }
     }
 }

@@ -3,9 +3,9 @@
 use super::{Connection, End, add};
 use crate::io_buffers::READ_BYTES;
 use crate::output::{OutputBuffer, Stuck};
-use crate::queue::yield_to_ready_tasks;
 use headcount_config::BufferLimit;
 use headcount_node::clients::flag;
+use headcount_node::yield_to_ready_tasks;
 use std::future::poll_fn;
 use std::io;
 use std::sync::atomic::Ordering::Relaxed;

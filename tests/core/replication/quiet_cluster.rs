@@ -225,9 +225,9 @@ fn only_the_first_write_wakes_the_peers_thread() {
     let node = Node::with(settings(1, 1), 0);
     let wakeups = Arc::new(Wakeups::default());
     let waker = Waker::from(wakeups.clone());
-    let is_raised =
-        || node.keyspace.written.poll_raised(&mut Context::from_waker(&waker)).is_ready();
     for (names, expected) in [([b"a", b"b"], 1), ([b"c", b"d"], 2)] {
+        let mut raised = std::pin::pin!(node.keyspace.written.raised());
+        let mut is_raised = || raised.as_mut().poll(&mut Context::from_waker(&waker)).is_ready();
         assert!(!is_raised());
         names.iter().for_each(|name| node.count(*name, 0));
         assert_eq!((is_raised(), wakeups.0.load(Relaxed)), (true, expected));
