@@ -2,9 +2,10 @@
 //!
 //! Each sender's latest string is kept beside the key, so a diff applies whichever string has won.
 //! The result is a whole state, which merges like any other. A node that lacks the copy has found a
-//! causal gap, and pulls the key.
+//! causal gap, and pulls the key. Its replay may have that copy, and apply the diff. So the node
+//! treats its own patches as if it had merged the string (see `patches`).
 
-use super::merge::MergeOutcome;
+use super::merge::{MergeOutcome, Readers};
 use crate::forms::ChangedParts;
 use crate::key::KeyRef;
 use crate::table::{Keyspace, SentBy, SentString};
@@ -84,15 +85,35 @@ impl Keyspace {
         Some(diff)
     }
 
-    pub(super) fn has_room_for_copy(&self, bytes: usize) -> bool {
+    fn has_room_for_copy(&self, bytes: usize) -> bool {
         let free_bytes = self.memory.get().map_or(u64::MAX, |it| it.free_bytes());
         let needed_bytes = self.sent_strings.bytes().saturating_add(bytes) as u64;
         needed_bytes <= COPIES_MAX_BYTES.min(free_bytes / FREE_MEMORY_DIVISOR)
     }
 
+    /// Merges the diff of a peer.
+    pub(super) fn merge_diff(
+        &self,
+        key: KeyRef<'_>,
+        diff: &StringDiff<'_>,
+        readers: Readers,
+        now_ms: u64,
+    ) -> MergeOutcome {
+        let merge = |state: &DecodedState<'_>| self.merge_state(key, state, readers, now_ms);
+        let merged = self.apply_diff(key, diff, self.has_room_for_copy(diff.len), now_ms, merge);
+        if !merged.whole {
+            let mut shard = self.shard(self.lock_of(key)).write();
+            let entry = shard.find_mut(key.hash, key.name);
+            if entry.is_some_and(|it| it.note_missed_string(diff.written.stamp)) {
+                self.mark_merged(&mut shard, key);
+            }
+        }
+        merged
+    }
+
     /// Applies a diff to its sender's copy, and passes the resulting state to `merge`. The copy is
     /// dropped unless it `is_kept`.
-    pub(super) fn merge_diff(
+    pub(super) fn apply_diff(
         &self,
         key: KeyRef<'_>,
         diff: &StringDiff<'_>,

@@ -92,7 +92,7 @@ impl Loader<'_> {
             KeyDelta::State(DecodedState::Diff(diff)) => {
                 let merge = |state: &DecodedState<'_>| self.merge(shard, key, state, now_ms);
                 // No peer has to be there to supply what a dropped copy would lose.
-                self.keyspace.merge_diff(key, diff, true, now_ms, merge).whole
+                self.keyspace.apply_diff(key, diff, true, now_ms, merge).whole
             }
             KeyDelta::State(theirs) => self.merge(shard, key, theirs, now_ms).whole,
             KeyDelta::Removed => {

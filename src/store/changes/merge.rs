@@ -90,8 +90,7 @@ impl Keyspace {
         now_ms: u64,
     ) -> MergeOutcome {
         if let DecodedState::Diff(diff) = theirs {
-            let merge = |state: &DecodedState<'_>| self.merge_state(key, state, readers, now_ms);
-            return self.merge_diff(key, diff, self.has_room_for_copy(diff.len), now_ms, merge);
+            return self.merge_diff(key, diff, readers, now_ms);
         }
         if self.is_flushing() {
             // Opening the key deletes what preceded the flush.

@@ -85,6 +85,17 @@ impl Entry {
         is_sent_whole
     }
 
+    /// Records that a string with the stamp `rival` could not be merged, although a replay may
+    /// merge it. Returns whether this node may have logged patches, and so has to send its string
+    /// whole.
+    pub(crate) fn note_missed_string(&mut self, rival: Stamp) -> bool {
+        let (is_own, has_patches) = (!self.is_of_another(), self.is_sent_in_patches());
+        if is_own && let Some(State::Growing(growing)) = self.state.in_place() {
+            growing.note_rival(rival);
+        }
+        has_patches
+    }
+
     /// As [`Entry::edit_string`], for a write of this node. The string may be another replica's.
     pub(crate) fn write_in_string<R>(
         &mut self,

@@ -15,12 +15,14 @@ const DOUBLED_MAX_BYTES: usize = 1 << 20;
 const SOLE_WRITER_MS: u64 = 100;
 /// Writes of different replicas that are closer together than this are likely to go on in turns.
 const RIVAL_MS: u64 = 1_000;
+const NO_EDIT: Stamp = Stamp(u64::MAX);
 
 /// A string with spare capacity, and the ranges of it that have changed since the last drain.
 #[derive(Debug)]
 pub(crate) struct GrowingString {
     stamp: Stamp,
-    /// The stamp with which the string got this form, or last met the string of another writer.
+    /// The stamp with which the string got this form, or that of its first edit since it has met
+    /// the string of another writer. It is [`NO_EDIT`] until that edit.
     first_stamp: Stamp,
     has_met_rival: bool,
     string: Vec<u8>,
@@ -58,11 +60,11 @@ impl GrowingString {
         self.has_met_rival && !self.has_sole_writer()
     }
 
-    /// Records that the string has replaced, or has won against, that of another writer, which has
-    /// the stamp `rival`.
+    /// Records that the string has met that of another writer, which has the stamp `rival`. In a
+    /// replay that one may have replaced it, so no patch may be based on its present version.
     pub(crate) fn note_rival(&mut self, rival: Stamp) {
         self.has_met_rival = rival.ms() + RIVAL_MS > self.stamp.ms();
-        (self.first_stamp, self.changed) = (self.stamp, None);
+        (self.first_stamp, self.changed) = (NO_EDIT, None);
     }
 
     /// Starts to record changed ranges, before the first edit after a drain. `deadline_stamp` is
@@ -90,14 +92,14 @@ impl GrowingString {
             }
             StringChange::All => self.changed = None,
         }
-        self.stamp = stamp;
+        (self.stamp, self.first_stamp) = (stamp, self.first_stamp.min(stamp));
         result
     }
 
     /// Takes the changes since the last drain, which this node has made as `me`, and the stamp that
     /// the key's deadline had then. Returns `None` if the whole string has to be drained.
     pub(crate) fn take_patch(&mut self, me: Replica) -> Option<(StringPatch<'_>, Stamp)> {
-        let changed = self.changed.take()?;
+        let changed = self.changed.take().filter(|it| it.from >= self.first_stamp)?;
         let (from, deadline_stamp) = (changed.from, changed.deadline_stamp);
         let parts = changed.into_parts(&self.string)?;
         Some((StringPatch { replica: me, from, stamp: self.stamp, parts }, deadline_stamp))

@@ -285,6 +285,35 @@ fn a_set_that_loses_just_before_the_first_patch_loses_in_a_replay() {
     assert!(stores.replayed(0).is_some_and(|string| string.ends_with(b"beforeafter")));
 }
 
+/// The first node has begun a snapshot and dropped its copies. It is killed before it has finished
+/// the snapshot or pulled the key, so its replay has the copies, and applies the diff.
+#[test]
+fn a_diff_that_only_the_replay_can_apply_displaces_no_later_append() {
+    use Step::{Deliver, Drain, Overwrite, Set};
+    for appends_first in [false, true] {
+        let mut stores = Stores::new(10);
+        let turns = [Set(0), Drain(0), Deliver(0, 1), Overwrite(1, None), Drain(1), Deliver(1, 0)];
+        turns.iter().chain(&[Overwrite(0, None), Drain(0)]).for_each(|step| stores.run(step));
+        stores.keyspaces[0].sent_strings.clear();
+        [Deliver(0, 1), Overwrite(1, None), Drain(1)].iter().for_each(|step| stores.run(step));
+        let diff = stores.in_flight[1][0].pop_front().expect("a diff");
+
+        stores.now_ms += 200;
+        if appends_first {
+            stores.run(&Overwrite(0, None));
+        }
+        assert!(!stores.merge(0, diff));
+        if !appends_first {
+            stores.run(&Overwrite(0, None));
+            stores.now_ms += 200;
+            stores.run(&Overwrite(0, None));
+        }
+        stores.drain(0);
+        let expected = shown(&stores.keyspaces[0], stores.now_ms);
+        assert!(stores.replayed(0) == expected, "appends first: {appends_first}");
+    }
+}
+
 proptest! {
     #[test]
     fn nodes_show_only_strings_that_were_written_and_agree_after_a_restart(
