@@ -22,9 +22,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
-/// Minimum lag that a node reports to its peers. A smaller lag is normal, because a small batch is
-/// confirmed by the next heartbeat.
-const REPORTED_LAG_MS: u64 = 600;
+/// Minimum lag that a node reports to its peers. A smaller lag is normal, and changes all the time.
+const REPORTED_LAG_MS: u64 = 300;
 
 /// Returns 0 for an age of data that the time between heartbeats explains.
 fn noticeable(age_ms: u64) -> u64 {

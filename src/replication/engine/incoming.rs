@@ -16,7 +16,7 @@ use crate::wire::{OF_ANSWER, Packet, PeerFrame, Ties, VersionVector, batch};
 use headcount_base::{NodeId, Replica, Stamp};
 use headcount_store::Keyspace;
 
-/// A batch of up to this size may be left to the next heartbeat to acknowledge.
+/// A batch of up to this size may be acknowledged after a longer delay, which saves traffic.
 const LIGHT_BATCH_BYTES: usize = 512;
 /// A batch with up to this many deltas is decoded in one piece, which takes 300 bytes for each
 /// delta. A longer batch is decoded in several pieces.
@@ -216,9 +216,7 @@ impl ReplicationEngine {
             let needs_report = self.membership.view().is_in_my_group(node)
                 && !peer.is_far()
                 && !self.membership.settings().survives;
-            if needs_report || !is_light {
-                self.ticks.wake_by(peer.ack_batch(needs_report, now));
-            }
+            self.ticks.wake_by(peer.ack_batch(is_light && !needs_report, needs_report, now));
             peer.sync.fetch(merged.gap_keys.into_iter());
             let is_first_gap = merged.has_gap && self.logs.versions.held(sender) + 1 == head.seq;
             peer.sync.note_batch((sender, head.seq), is_first_gap);

@@ -1,8 +1,8 @@
 //! What this node sends to a peer, and how much of its batch log the peer has.
 //!
 //! A batch is acknowledged within 50 ms, or at once if its writer asks for that, as for WAIT. A
-//! node with a disk leaves a batch of up to 512 bytes without ties to its next heartbeat. Keeping
-//! such a batch costs its sender less than an acknowledgement does.
+//! node with a disk waits 250 ms after a batch of up to 512 bytes without ties, or acknowledgements
+//! would be a quarter of the traffic.
 //!
 //! An acknowledgement is also the heartbeat. It is sent ten times in `cluster-node-timeout`, but at
 //! least twice and at most five times a second. A version report is sent when more is durable, and
@@ -20,6 +20,9 @@ use headcount_base::{MonoMs, Replica, assert_rule};
 
 /// How long the acknowledgement of a batch waits for further batches, unless the peer requests it.
 const ACK_DELAY_MS: u64 = 50;
+/// The same for a *light* batch: a small one without commands on several keys. Keeping it costs
+/// its sender less than an acknowledgement does.
+const LIGHT_ACK_DELAY_MS: u64 = 250;
 
 /// Batches for another region wait for half of the round trip, but no longer than this.
 const BUNDLE_MS_MAX: u64 = 50;
@@ -211,8 +214,9 @@ impl PeerState {
 
     /// Schedules the acknowledgement of a batch that has just arrived, and returns when it is due.
     /// A version report goes with it, if the peer `needs_report`.
-    pub(crate) fn ack_batch(&mut self, needs_report: bool, now: Now) -> MonoMs {
-        let due_ms = now.mono_ms + ACK_DELAY_MS;
+    pub(crate) fn ack_batch(&mut self, is_light: bool, needs_report: bool, now: Now) -> MonoMs {
+        let delay_ms = if is_light { LIGHT_ACK_DELAY_MS } else { ACK_DELAY_MS };
+        let due_ms = now.mono_ms + delay_ms;
         match &mut self.out {
             Some(out) if !needs_report => out.ack_by(due_ms),
             Some(out) => out.report_by(due_ms),
