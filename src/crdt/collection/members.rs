@@ -219,7 +219,8 @@ impl<V: Value> FullMembers for Collection<V> {
     }
 
     fn has_live_tombstones(&self) -> bool {
-        self.tombstones.encoded().any(|it| it.decode().member.latest().is_some())
+        self.tombstones.may_have_writes()
+            && self.tombstones.encoded().any(|it| it.decode().has_write())
     }
 
     fn restore_unexpired(&mut self, now_ms: u64) {

@@ -106,6 +106,13 @@ struct Tombstone<V> {
     gc_cycle: GcCycle,
 }
 
+impl<V: Value> Tombstone<V> {
+    /// Whether a write of the member is still live, as after its expiry.
+    fn has_write(&self) -> bool {
+        self.member.latest().is_some()
+    }
+}
+
 /// An add-wins observed-remove map: members with their dots, and a *reset vector*, which has for
 /// each replica the stamp up to which DEL has removed all dots.
 ///

@@ -257,7 +257,7 @@ impl<V: Value> Member<V> {
 impl<V: Value> Collection<V> {
     /// What has to be merged into a member before `theirs` is. Expired members must be purged.
     fn amendment(&self, name: &[u8], theirs: &Member<V>, now_ms: u64) -> Option<Member<V>> {
-        if (theirs.is_recreated() || self.tombstones.may_have_expired())
+        if (theirs.is_recreated() || self.tombstones.may_have_writes())
             && let Some(Tombstone { member: mine, .. }) = self.tombstones.get(name)
         {
             let reset = mine.ended_before(theirs).or_else(|| theirs.unrestored_by(&mine));

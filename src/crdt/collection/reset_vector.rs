@@ -17,6 +17,7 @@ use super::deleted_table::DeletedTable;
 use super::dots::Dot;
 use super::layout::packed::MEMBERS_MAX;
 use super::member::Member;
+use super::tombstone_map::TakenBlocks;
 use super::{Collection, Series, Structured, Value};
 use crate::{GcCycle, ReplicaMap, Tombstones, Write};
 use headcount_base::{Name, Stamp, Tag};
@@ -74,7 +75,7 @@ impl<V: Value> Collection<V> {
             // arrival.
             self.index = V::Index::default();
         }
-        for (name, mut tombstone) in self.tombstones.take_encoded() {
+        for (name, mut tombstone) in self.tombstones.take_blocks(TakenBlocks::All) {
             match tombstone.member.apply_reset_vector(&vector) {
                 true => self.add_member_or_tombstone(&name, tombstone.member, gc_cycle),
                 false => self.tombstones.insert(&name, &tombstone),

@@ -24,6 +24,8 @@ pub(super) struct TombstoneBlock {
     /// No tombstone has an earlier GC cycle, unless it is [held](GcCycle::HELD).
     pub(super) earliest: Option<GcCycle>,
     pub(super) may_have_held: bool,
+    /// Whether it is known that no tombstone has a live write.
+    pub(super) has_no_writes: bool,
 }
 
 /// An encoded tombstone.
@@ -138,6 +140,7 @@ impl TombstoneBlock {
         TombstoneRecord::append(&mut record, (position, name), tombstone, base_ms);
         let old = self.locate(position, name).map_or_else(|at| at..at, |(range, _)| range);
         let (before, end) = (self.len(), old.start + record.len());
+        self.has_no_writes = (self.has_no_writes || before == 0) && !tombstone.has_write();
         let len = before - old.end + end;
         if len > self.bytes.capacity() {
             let doubled = if is_only { (2 * len).min(BYTES_MAX) } else { 0 };
@@ -156,6 +159,7 @@ impl TombstoneBlock {
         self.bytes.reserve_exact(room.min(BYTES_MAX.saturating_sub(self.len())));
         self.bytes.extend_from_slice(&record.position.to_le_bytes());
         put_bytes(&mut self.bytes, record.body);
+        self.has_no_writes = false;
         self.note(record.gc_cycle());
     }
 
@@ -175,7 +179,8 @@ impl TombstoneBlock {
 
     /// Keeps only some of the tombstones, and returns the number of the others.
     pub(super) fn retain(&mut self, is_kept: impl Fn(TombstoneRecord<'_>) -> bool) -> usize {
-        let (mut kept, mut dropped) = (TombstoneBlock::default(), 0);
+        let mut kept = TombstoneBlock { has_no_writes: self.has_no_writes, ..Default::default() };
+        let mut dropped = 0;
         for (range, record) in self.located() {
             if is_kept(record) {
                 kept.bytes.extend_from_slice(&self.bytes[range]);

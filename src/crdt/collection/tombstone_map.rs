@@ -26,6 +26,14 @@ pub(super) struct TombstoneMap<V> {
     table: Option<Box<DeletedTable<V>>>,
 }
 
+/// The blocks that [`TombstoneMap::take_blocks`] takes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum TakenBlocks {
+    All,
+    /// The blocks in which a tombstone may have a live write.
+    WithWrites,
+}
+
 /// A tombstone that is not decoded yet.
 pub(super) struct TombstoneRef<'a, V> {
     pub(super) position: u32,
@@ -49,8 +57,8 @@ struct Blocks {
     base_ms: u64,
     count: usize,
     bytes: usize,
-    /// Whether some tombstone may be a member that has only expired.
-    may_have_expired: bool,
+    /// Whether some tombstone may have a live write.
+    may_have_writes: bool,
     /// The block that begins at position 0. Most collections need no other.
     first: TombstoneBlock,
     /// The other blocks by their first positions.
@@ -116,9 +124,9 @@ impl<V: Value> TombstoneMap<V> {
         self.blocks.as_deref().into_iter().for_each(prefetch);
     }
 
-    /// Returns false only if no tombstone is a member that has only expired.
-    pub(super) fn may_have_expired(&self) -> bool {
-        self.blocks.as_ref().is_some_and(|blocks| blocks.may_have_expired)
+    /// Returns false only if no tombstone has a live write, as a member has that has only expired.
+    pub(super) fn may_have_writes(&self) -> bool {
+        self.blocks.as_ref().is_some_and(|blocks| blocks.may_have_writes)
     }
 
     /// Whether all tombstones are in blocks, so that [`TombstoneMap::copy_to`] misses none.
@@ -139,7 +147,7 @@ impl<V: Value> TombstoneMap<V> {
         }
         let mut blocks =
             Box::new(Blocks { base_ms: from.stamp()?.ms(), count, ..Blocks::default() });
-        blocks.may_have_expired = true;
+        blocks.may_have_writes = true;
         for left in (1..=count).rev() {
             let room = from.reader().rest().len() + left * size_of::<u32>();
             let record = TombstoneRecord::of(from.bytes()?);
@@ -194,7 +202,7 @@ impl<V: Value> TombstoneMap<V> {
         let new = || Blocks { base_ms: tombstone.member.max_stamp().ms(), ..Blocks::default() };
         let blocks = self.blocks.get_or_insert_with(|| new().into());
         let (base_ms, position) = (blocks.base_ms, scan_position(name));
-        blocks.may_have_expired |= tombstone.member.is_live();
+        blocks.may_have_writes |= tombstone.has_write();
         let is_only = blocks.others.is_empty();
         let is_new =
             blocks.edit(position, |it| it.insert((position, name), tombstone, base_ms, is_only));
@@ -219,11 +227,24 @@ impl<V: Value> TombstoneMap<V> {
         self.table.take_if(|table| table.id == Some(id));
     }
 
-    /// Takes out the tombstones that [`TombstoneMap::encoded`] returns, and frees each block.
-    pub(super) fn take_encoded(&mut self) -> impl Iterator<Item = (Name, Tombstone<V>)> + use<V> {
-        let Blocks { base_ms, first, others, .. } =
-            self.blocks.take().map(|it| *it).unwrap_or_default();
-        [first].into_iter().chain(others.into_values()).flat_map(move |block| {
+    /// Takes out the tombstones of some blocks, and frees each block once it is read.
+    pub(super) fn take_blocks(
+        &mut self,
+        which: TakenBlocks,
+    ) -> impl Iterator<Item = (Name, Tombstone<V>)> + use<V> {
+        let (is_all, mut taken, mut base_ms) = (which == TakenBlocks::All, Vec::new(), 0);
+        if let Some(blocks) = self.blocks.as_mut().filter(|it| is_all || it.may_have_writes) {
+            let is_taken = |block: &TombstoneBlock| is_all || !block.has_no_writes;
+            taken.extend(is_taken(&blocks.first).then(|| std::mem::take(&mut blocks.first)));
+            taken.extend(blocks.others.extract_if(.., |_, it| is_taken(it)).map(|(_, it)| it));
+            for block in &taken {
+                blocks.count -= block.records().count();
+                blocks.bytes -= block.len();
+            }
+            (base_ms, blocks.may_have_writes) = (blocks.base_ms, false);
+        }
+        self.blocks.take_if(|blocks| blocks.count == 0);
+        taken.into_iter().flat_map(move |block| {
             let decoded =
                 block.records().map(|it| (Name::from_slice(it.name()), it.decode(base_ms)));
             decoded.collect::<Vec<_>>()

@@ -3,6 +3,7 @@
 use super::dots::{Dot, DotState, Dots};
 use super::location::MemberLocation;
 use super::member::Member;
+use super::tombstone_map::TakenBlocks;
 use super::{Collection, Expiry, MemberDeadline, Series, Structured, Tombstone, Value};
 use crate::{ReplicaMap, Tombstones, Write};
 use headcount_base::Stamp;
@@ -72,7 +73,10 @@ impl<V: Value> Collection<V> {
     /// each.
     pub fn reset(&mut self, tombstones: Tombstones) {
         self.track(tombstones);
-        let (members, former) = (self.members.drain(), self.tombstones.take_encoded());
+        // Earlier deletions leave tombstones of counted values, which this one does not change.
+        let keeps_former = V::COUNTS && tombstones != Tombstones::Drop;
+        let changed = if keeps_former { TakenBlocks::WithWrites } else { TakenBlocks::All };
+        let (members, former) = (self.members.drain(), self.tombstones.take_blocks(changed));
         if let Some(tracking) = &self.tracking {
             self.series.drop_covered(&mut self.index, &tracking.seen);
         }
@@ -101,7 +105,7 @@ impl<V: Value> Collection<V> {
         };
         for (name, mut tombstone) in former {
             drop_covered_dots(&mut tombstone.member);
-            if tombstone.member.latest().is_some() {
+            if tombstone.has_write() {
                 tombstone.member.delete();
                 tombstone.gc_cycle = gc_cycle;
                 tracking.note(&name, self.tombstones.len() + 1);

@@ -219,3 +219,22 @@ fn a_map_with_many_tombstones_is_unpacked_until_some_are_collected() {
     assert!(matches!(node.compact, Compact::Packed(_)));
     assert_eq!((node.compact.len(), node.compact.known_len()), (1, 41));
 }
+
+#[test]
+fn a_deletion_reaches_the_expired_fields_among_many_older_tombstones() {
+    let (mut hash, mut peer) = (Collection::<Field>::default(), Collection::<Field>::default());
+    for step in 0..600u64 {
+        let (write, name) = (write_of(0, step), step.to_le_bytes());
+        let deadline = MemberDeadline::Set(step.is_multiple_of(7).then_some(write.now_ms + 1));
+        hash.change(&write, &name, deadline, |value| value.edit(write.tag, 0));
+        peer.merge(&hash, write.tombstones);
+        // The clock of the peer is behind, so only a deletion removes a field there.
+        hash.purge_expired(write.now_ms + 1, write.tombstones);
+        if step % 3 == 2 {
+            hash.reset(write.tombstones);
+            peer.merge(&hash, write.tombstones);
+            assert!(peer.is_empty(), "step {step}");
+            assert_eq!(Members::known_len(&hash), step as usize + 1);
+        }
+    }
+}
