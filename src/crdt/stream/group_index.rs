@@ -15,6 +15,8 @@ pub(super) struct GroupIndex {
     by_name: BTreeMap<Name, Box<IndexedGroup>>,
     /// The number of groups that exist.
     count: usize,
+    /// The sum of [`IndexedGroup::heap_bytes`] of all groups.
+    bytes: usize,
 }
 
 /// What the parts of one consumer group say.
@@ -113,21 +115,16 @@ impl GroupIndex {
     pub(super) fn set(&mut self, group: &[u8], name: PartName<'_>, part: &StreamPart, is_in: bool) {
         edit_entry(&mut self.by_name, group, |known| {
             self.count -= usize::from(known.exists);
+            self.bytes -= known.heap_bytes();
             known.set(name, part, is_in);
             self.count += usize::from(known.exists);
+            self.bytes += known.heap_bytes();
             known.has_parts()
         });
     }
 
     pub(super) fn heap_bytes(&self) -> usize {
-        let of_group = |(_, group): (_, &IndexedGroup)| {
-            size_of::<(Name, usize, IndexedGroup)>()
-                + group.of_nodes.capacity() * size_of::<NodeProgress>()
-                + group.consumers.len() * size_of::<(Name, IndexedConsumer)>()
-                // The id of a pending entry is listed by its group and by its consumer.
-                + 2 * group.pending.len() * size_of::<EntryId>()
-        };
-        self.iter().map(of_group).sum()
+        self.by_name.len() * size_of::<(Name, usize, IndexedGroup)>() + self.bytes
     }
 }
 
@@ -135,6 +132,14 @@ impl IndexedGroup {
     /// The consumers that exist, in the order of their names.
     pub(super) fn consumer_names(&self) -> impl Iterator<Item = &[u8]> {
         self.consumers.iter().filter(|(_, it)| it.exists).map(|(name, _)| &**name)
+    }
+
+    /// The memory that the lists of the group take.
+    fn heap_bytes(&self) -> usize {
+        self.of_nodes.len() * size_of::<NodeProgress>()
+            + self.consumers.len() * size_of::<(Name, IndexedConsumer)>()
+            // The id of a pending entry is listed by its group and by its consumer.
+            + 2 * self.pending.len() * size_of::<EntryId>()
     }
 
     fn has_parts(&self) -> bool {

@@ -8,16 +8,20 @@ use super::{
     StreamEntry, StreamPart, TokenSettings,
 };
 use crate::{FullMembers, GcCycle};
+use either::{Left, Right};
 use headcount_base::codec::Malformed;
 use headcount_base::{Name, Replica, Stamp, Tag};
 use smallvec::SmallVec;
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::atomic::Ordering;
 
 /// The number of GC cycles, of about a second each, for which entries wait at a causal gap. The
 /// wait is limited because the missing entries may be lost with their writer.
 const GAP_CYCLES: u32 = 60;
+/// Finding the consumer of one pending entry takes about as long as walking over so many consumers.
+const CONSUMERS_PER_LOOKUP: usize = 16;
 
 /// For this long after the time in a consumer's part, its attempts to read are recorded only in
 /// memory. Otherwise each poll of an idle stream would be logged and replicated.
@@ -381,10 +385,18 @@ impl<'s> ConsumerGroup<'s> {
         self.index.pending.len()
     }
 
-    /// The consumers that have to acknowledge entries, each with the number of these.
+    /// The consumers that have to acknowledge entries, in the order of their names, each with the
+    /// number of these entries.
     pub fn pending_by_consumer(&self) -> impl Iterator<Item = (&'s [u8], usize)> + use<'s> {
-        let counts = self.index.consumers.iter().map(|(name, it)| (&**name, it.pending.len()));
-        counts.filter(|(_, count)| *count > 0)
+        let consumers = &self.index.consumers;
+        let candidates = if consumers.len() <= CONSUMERS_PER_LOOKUP * self.pending_count() {
+            Left(consumers.iter())
+        } else {
+            let pending = self.pending(EntryId::MIN..=EntryId::MAX);
+            let busy = pending.filter_map(|(_, it)| consumers.get_key_value(&it.consumer));
+            Right(busy.collect::<BTreeMap<_, _>>().into_iter())
+        };
+        candidates.map(|(name, it)| (&**name, it.pending.len())).filter(|(_, count)| *count > 0)
     }
 
     /// The entries that a consumer has to acknowledge, within a range of ids.

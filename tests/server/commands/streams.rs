@@ -153,3 +153,21 @@ fn pending_entries_and_tokens_are_indexed_after_replay_and_snapshot() {
         assert_eq!(number(client, "XLEN s"), length + 1);
     }
 }
+
+#[test]
+fn xpending_names_the_few_busy_consumers_among_many_idle_ones() {
+    against_both(&[], |server| {
+        let client = &mut server.connect();
+        fill(client, 3, 1);
+        run(client, ["XGROUP CREATE s g 0"]);
+        run(client, (0..100).map(|n| format!("XGROUP CREATECONSUMER s g idle{n}")));
+        run(
+            client,
+            ["z", "a", "z"].map(|it| format!("XREADGROUP GROUP g {it} COUNT 1 STREAMS s >")),
+        );
+        let text = |text: &str| Reply::Bulk(text.as_bytes().to_vec());
+        let busy = [["a", "1"], ["z", "2"]].map(|it| Reply::Array(it.map(text).into()));
+        let summary = vec![Reply::Integer(3), text("1-0"), text("3-0"), Reply::Array(busy.into())];
+        assert_eq!(run(client, ["XPENDING s g"]), [Reply::Array(summary)]);
+    });
+}
