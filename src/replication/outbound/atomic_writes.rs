@@ -28,7 +28,7 @@ use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 /// see only a part of a command.
 const BYTES_MAX: usize = 4 << 20;
 /// A larger frame is not remembered, because it would displace too many others.
-const FRAME_BYTES_MAX: usize = BYTES_MAX / 4;
+const TIES_FRAME_BYTES_MAX: usize = BYTES_MAX / 4;
 
 /// States that were merged atomically.
 #[derive(Debug)]
@@ -69,7 +69,7 @@ pub(crate) struct AtomicWrites {
 impl AtomicWrites {
     /// Whether the deltas of a frame of this many bytes may fit into the memory limit.
     pub(crate) fn may_keep(&self, bytes: usize) -> bool {
-        bytes < FRAME_BYTES_MAX
+        bytes < TIES_FRAME_BYTES_MAX
     }
 
     /// Records deltas that were merged atomically, from a frame with these `states`. `within` is

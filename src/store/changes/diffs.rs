@@ -62,9 +62,9 @@ impl Keyspace {
     ) -> Option<StringDiff<'p>> {
         let (string, by) = (plain.base?, SentBy { lock: self.lock_of(key), sender: self.me() });
         let earlier = self.sent_strings.take(by, key.name);
+        (is_contended || earlier.is_some()).then_some(())?;
         // Each of the other writers needs about as much again.
-        let fits = self.has_room_for_copy(3 * string.len());
-        let sent = (fits && (is_contended || earlier.is_some())).then(|| self.stamp(now_ms))?;
+        let sent = self.has_room_for_copy(3 * string.len()).then(|| self.stamp(now_ms))?;
         let new = || is_contended.then(|| SentString { opened: sent, ..SentString::default() });
         let mut copy = earlier.filter(|it| it.lasts_until(sent)).or_else(new)?;
 
