@@ -10,6 +10,9 @@ use crate::wire::{EncodedFrame, VersionVector};
 use headcount_base::{NodeId, assert_rule};
 use headcount_store::{DrainExtent, Keyspace};
 
+/// The size of the dropped batches that a node with peers keeps for COUNTER.INFO.
+const DROPPED_BYTES_MAX: usize = 32 << 10;
+
 impl BatchLogs {
     /// Whether the store may be drained to this extent now.
     pub(crate) fn can_drain(&self, extent: DrainExtent) -> bool {
@@ -148,6 +151,7 @@ impl BatchLogs {
             first_unsent: unsent.min(),
             unsent_from_ms: (now.mono_ms + 1).saturating_sub(identity.settings().unsent_kept_ms),
             useless_upto: view.others().map(|entry| useless_upto(entry.node)).min().unwrap_or(0),
+            dropped_bytes: all_have.map_or(0, |_| DROPPED_BYTES_MAX),
         };
         self.outbound.trim(all_have.unwrap_or(batch_log.last()), limits);
         self.report_buffers();

@@ -1,9 +1,12 @@
 //! This node's batch log, which keeps the drained batches as long as a member may need them.
 
+mod dropped;
+
 use super::shared_batches::SharedBatches;
 use crate::timeline::Timeline;
 use crate::wire::EncodedFrame;
 use crate::wire::batch::BatchHead;
+use dropped::DroppedBatches;
 use headcount_base::{MonoMs, Stamp};
 use std::collections::VecDeque;
 
@@ -24,6 +27,8 @@ pub(crate) struct WindowLimits {
     pub(crate) unsent_from_ms: MonoMs,
     /// No member will be sent the batches up to this one.
     pub(crate) useless_upto: u64,
+    /// The maximum size of the dropped batches that can still be read.
+    pub(crate) dropped_bytes: usize,
 }
 
 /// A drained batch that is still in the window.
@@ -103,6 +108,7 @@ pub(crate) struct BatchLog {
     last_overflowed: u64,
     /// When such batches were drained.
     dropped_times: Timeline,
+    dropped: DroppedBatches,
     kept: VecDeque<RetainedBatch>,
     /// The offset of the next batch.
     end_offset: u64,
@@ -242,6 +248,12 @@ impl BatchLog {
         Some(self.at(seq)?.frames_for(reader).batch.clone())
     }
 
+    /// The whole frame of a batch that is in the window, or that has lately left it.
+    pub(super) fn readable_frame(&self, seq: u64) -> Option<&EncodedFrame> {
+        let kept = self.at(seq).map(|kept| &kept.frames.batch);
+        kept.or_else(|| self.dropped.get(self.first_kept().checked_sub(seq)?))
+    }
+
     /// The frame with the ties of a batch, which has to precede it; `None` if the batch has no
     /// ties.
     pub(crate) fn ties(&self, seq: u64, reader: BatchAudience) -> Option<EncodedFrame> {
@@ -271,6 +283,7 @@ impl BatchLog {
                     self.dropped_times.push(front.seq, front.drained_ms);
                 }
             }
+            self.dropped.push(front.frames.batch, limits.dropped_bytes);
         }
         match all_have.saturating_add(1) {
             lacked if lacked < self.first_kept() => self.dropped_times.drop_before(lacked),

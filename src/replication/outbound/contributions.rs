@@ -1,6 +1,6 @@
 //! Finds out from the kept batches which part of this node's counts a peer has, for COUNTER.INFO.
 
-use super::{BatchAudience, BatchLog};
+use super::BatchLog;
 use crate::wire::batch::{FRAME_BYTES_MAX, read_batch};
 use crate::wire::decompress;
 use headcount_base::decimal::Decimal;
@@ -49,8 +49,8 @@ impl OwnCounts<'_> {
     fn search(&self, batch_log: &BatchLog, batches: impl Iterator<Item = u64>) -> Found {
         let mut searched_bytes = 0;
         for seq in batches {
-            let frame = batch_log.frame(seq, BatchAudience::OwnGroup);
-            searched_bytes += frame.as_ref().map_or(0, |frame| frame.len());
+            let frame = batch_log.readable_frame(seq);
+            searched_bytes += frame.map_or(0, |frame| frame.len());
             let Some(frame) = frame.filter(|_| searched_bytes <= SEARCHED_BYTES_MAX) else {
                 return Found::Unknown;
             };

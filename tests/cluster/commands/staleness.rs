@@ -21,6 +21,12 @@ fn by_node<const N: usize>(parts: [(&str, i64); N]) -> HashMap<String, i64> {
     parts.into_iter().map(|(node, part)| (node.to_owned(), part)).collect()
 }
 
+/// Waits until the first node has no batch left to send, as before most real partitions.
+fn wait_for_empty_window(cluster: &Cluster) {
+    let bytes = || cluster.server(0).info("window_bytes");
+    eventually("the window is empty", || bytes().as_deref() == Some("0"));
+}
+
 const IDS: [&str; 3] = ["00000001", "00000002", "00000003"];
 
 #[test]
@@ -33,6 +39,7 @@ fn a_counter_tells_what_has_not_been_confirmed() {
     cluster.converge();
     let nobody = by_node([(IDS[1], 0), (IDS[2], 0)]);
     eventually("all is confirmed", || part(&mut client, "views", "unconfirmed") == nobody);
+    wait_for_empty_window(&cluster);
     cluster.between(&[2], &[0, 1], Way::Silent);
     tell(&mut client, &["INCRBY views 5", "DECRBY views 2"]);
     assert_eq!(ask::<i64>(&mut client, "WAIT 1 0"), 1);
@@ -59,6 +66,7 @@ fn a_field_tells_what_has_not_been_confirmed() {
     cluster.converge();
     let nobody = by_node([(IDS[1], 0), (IDS[2], 0)]);
     eventually("all is confirmed", || part(&mut client, "h views", "unconfirmed") == nobody);
+    wait_for_empty_window(&cluster);
     cluster.between(&[2], &[0, 1], Way::Silent);
     // Each write is in a batch of its own, so the batch with `views` is not the first that contains
     // the key.

@@ -3,7 +3,8 @@
 use super::*;
 
 fn limits(bytes: usize) -> WindowLimits {
-    WindowLimits { bytes, first_unsent: None, unsent_from_ms: MonoMs::ZERO, useless_upto: 0 }
+    let unsent_from_ms = MonoMs::ZERO;
+    WindowLimits { bytes, first_unsent: None, unsent_from_ms, useless_upto: 0, dropped_bytes: 0 }
 }
 
 fn frames() -> BatchFrames {
@@ -40,4 +41,18 @@ fn a_batch_confirms_what_was_drained_before_it_and_no_more() {
     let mut fresh = BatchLog::default();
     push(&mut fresh, 10);
     assert_eq!(fresh.drain_of(0), 0, "no drain of the earlier batch log");
+}
+
+#[test]
+fn the_latest_dropped_batches_can_be_read_but_not_sent() {
+    let mut batch_log = BatchLog::default();
+    for seq in 1..=9 {
+        let batch = EncodedFrame::new(2, vec![seq; 100]);
+        let head = BatchHead { epoch: 1, seq: seq.into(), stamp: Stamp(1), deltas: 1 };
+        batch_log.push(MonoMs::ZERO, &head, (BatchFrames { batch, ..frames() }, None));
+    }
+    batch_log.trim(7, WindowLimits { dropped_bytes: 400, ..limits(1 << 20) });
+    let read = (0..=10).filter_map(|seq| Some((seq, batch_log.readable_frame(seq)?.payload()[0])));
+    assert_eq!(read.collect::<Vec<_>>(), [(6, 6), (7, 7), (8, 8), (9, 9)]);
+    assert!(batch_log.frame(7, BatchAudience::OwnGroup).is_none());
 }
