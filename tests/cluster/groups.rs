@@ -10,7 +10,7 @@ use redis::{Connection, cmd};
 use crate::clients::{ask, tell, try_ask};
 use crate::nodes::Cluster;
 use crate::proxy::Way;
-use crate::support::eventually;
+use crate::support::{eventually, patience, wait_within};
 
 /// Starts nodes in these groups.
 pub fn start(groups: &[&str]) -> Cluster {
@@ -39,11 +39,12 @@ pub fn give(cluster: &Cluster, slots: (u16, u16), node: usize) {
         format!("CLUSTER MIGRATESLOTS SLOTSRANGE {first} {last} NODE {}", id_of(cluster, node));
     let mut client = cluster.connect(0);
     eventually("the slots can be moved", || try_ask::<()>(&mut client, &request).is_ok());
-    eventually("the slots have moved", || {
+    let have_moved = || {
         let moves: Vec<redis::Value> = ask(&mut client, "CLUSTER GETSLOTMIGRATIONS");
         let text = format!("{moves:?}");
         !text.contains("copying") && !text.contains("handing-over")
-    });
+    };
+    wait_within(4 * patience(), "the slots have moved", have_moved).expect("a move");
 }
 
 pub fn keys(cluster: &Cluster, node: usize) -> usize {

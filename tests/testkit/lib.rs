@@ -15,7 +15,7 @@ pub mod tally;
 mod waiting;
 pub mod words;
 
-pub use waiting::{eventually, patience, slowness, wait_until};
+pub use waiting::{eventually, patience, slowness, wait_until, wait_within};
 
 #[cfg(feature = "core")]
 pub mod engines;

@@ -22,8 +22,20 @@ pub fn patience() -> Duration {
 ///
 /// # Errors
 /// Says that the condition did not become true within [`patience`].
-pub fn wait_until(what: &str, mut is_true: impl FnMut() -> bool) -> Result<(), String> {
-    let (start, patience) = (Instant::now(), patience());
+pub fn wait_until(what: &str, is_true: impl FnMut() -> bool) -> Result<(), String> {
+    wait_within(patience(), what, is_true)
+}
+
+/// Waits like [`wait_until`], for work that takes a debug build seconds of CPU time.
+///
+/// # Errors
+/// Says that the condition did not become true within `patience`.
+pub fn wait_within(
+    patience: Duration,
+    what: &str,
+    mut is_true: impl FnMut() -> bool,
+) -> Result<(), String> {
+    let start = Instant::now();
     while !is_true() {
         if start.elapsed() > patience {
             return Err(format!("in {patience:?} it never came true that {what}"));

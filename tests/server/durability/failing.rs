@@ -1,7 +1,7 @@
 //! A disk that accepts no more writes.
 
 use crate::durability::server::DurableServer;
-use crate::support::{eventually, print};
+use crate::support::{eventually, patience, print};
 use headcount_needs::needs;
 use rustix::process::Signal;
 use std::io::Read;
@@ -70,7 +70,9 @@ fn a_stop_writes_also_what_was_counted_behind_more_than_fits() {
     let mut random = std::fs::File::open("/dev/urandom").expect("random numbers");
     random.read_exact(&mut value).expect("random numbers");
     let words: [&[u8]; 7] = [b"MSET", b"a", &value, b"b", &value, b"c", &value];
-    durable.connect().call(&words).expect("a reply");
+    let mut client = durable.connect();
+    client.set_timeout(Some(4 * patience())).expect("a timeout");
+    client.call(&words).expect("a reply");
     let waits = || {
         let info = print::text(&durable.connect().call(&["INFO", "memory"]).expect("INFO"));
         let bytes = info.lines().find_map(|line| line.strip_prefix("mem_not_counted_for_evict:"));

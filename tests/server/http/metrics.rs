@@ -95,8 +95,9 @@ fn the_reference_has_all_fields_that_redis_lacks() {
         let parts = node.info(line).expect(line);
         fields.extend(parts.split(',').filter_map(|part| Some(part.split_once('=')?.0.to_owned())));
     }
-    // These lines are Redis's own, for a replica and for a database with keys.
-    fields.retain(|field| !["slave0", "db0"].contains(&field.as_str()));
+    // These lines are Redis's own: for a replica, for a database with keys, and for a request that
+    // came during the start.
+    fields.retain(|field| !["slave0", "db0", "errorstat_LOADING"].contains(&field.as_str()));
     let page = read("docs/reference/metrics.md");
     let documented = first_column(&page, "| INFO field |");
     let missing = Vec::from_iter(fields.iter().filter(|it| !documented.contains(it.as_str())));

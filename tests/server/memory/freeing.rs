@@ -27,7 +27,9 @@ fn number(server: &Server, field: &str) -> usize {
 
 #[test]
 fn what_is_removed_lazily_is_gone_at_once_and_freed_soon() {
-    against_both(&["--lazyfree-lazy-user-del", "yes"], |server| {
+    // On a busy machine, the slow log would keep the arguments of the commands that fill the set.
+    let flags = ["--lazyfree-lazy-user-del", "yes", "--slowlog-log-slower-than", "-1"];
+    against_both(&flags, |server| {
         let mut client = server.connect();
         begin(server);
         for removal in
