@@ -39,9 +39,9 @@ fn counter_info(call: &mut Call<'_, '_>) -> Result<(), CommandError> {
     let report = match &call.node.cluster {
         Some(cluster) => {
             let engine = cluster.engine.lock();
-            let state = call.with_key(key, |keys| keys.states().replicated(key));
-            let now = cluster.now();
-            state.and_then(|it| engine.counter_report(it, key.db, key.name, field, now))
+            let (state, is_dirty) = call
+                .with_key(key, |keys| (keys.states().replicated(key), keys.states().is_dirty(key)));
+            state.and_then(|it| engine.counter_report(it, is_dirty, key, field, cluster.now()))
         }
         None => report_without_engine(call, key, field),
     };

@@ -7,8 +7,10 @@ use crate::outbound::OwnCounts;
 use crate::peers::PeerState;
 use crate::settings::ReplicationSettings;
 use crate::status::{CounterReport, Health, Status};
+use crate::wire::{VersionVector, vector};
 use headcount_base::{NodeId, Replica};
-use headcount_crdt::Key;
+use headcount_crdt::{Key, LocalContribution};
+use headcount_store::KeyRef;
 
 impl ReplicationEngine {
     /// The status of replication. [`Status::with_keys`] adds the statistics that need shard locks.
@@ -72,23 +74,36 @@ impl ReplicationEngine {
     }
 
     /// Builds the COUNTER.INFO report for a key with this state, or for a field of it; `None` if
-    /// that is not a counter.
+    /// that is not a counter. A key that `is_dirty` has changes that are in no batch yet.
     pub fn counter_report(
         &self,
         state: Key,
-        db: u16,
-        name: &[u8],
+        is_dirty: bool,
+        key: KeyRef<'_>,
         field: Option<&[u8]>,
         now: Now,
     ) -> Option<CounterReport> {
-        let (facts, batch_log) = (facts!(self), self.logs.outbound.batch_log());
-        let of_delta = &|key: &Key| match field {
-            None => key.own(facts.me()),
-            Some(field) => key.own_of_field(facts.me(), field),
+        let (facts, me) = (facts!(self), facts!(self).me());
+        let counts_of = |state: &Key, writer: Replica| match field {
+            None => state.own(writer),
+            Some(field) => state.own_of_field(writer, field),
         };
-        let own = OwnCounts { db, name, now: of_delta(&state), of_delta };
+        let of_delta = &|delta: &Key| counts_of(delta, me);
+        let own = OwnCounts { key, now: of_delta(&state), is_dirty, of_delta };
+        // The batches in which this node has counted before a restart are gone.
+        let earlier = facts.versions().holds().iter().filter(|(writer, _)| {
+            writer.node == me.node
+                && **writer != me
+                && counts_of(&state, **writer) != LocalContribution::default()
+        });
+        let earlier: VersionVector = earlier.map(|(writer, seq)| (*writer, *seq)).collect();
         let unconfirmed = |(&node, peer): (&NodeId, &PeerState)| {
-            (node, own.after(batch_log, facts.lacks_none_upto(node, peer)))
+            let has_earlier = earlier.is_empty()
+                || peer
+                    .version_report()
+                    .is_some_and(|it| vector::covers(&it.report.holds, &earlier));
+            let seq = facts.lacks_none_upto(node, peer);
+            (node, has_earlier.then(|| own.after(&self.logs.outbound, seq)).flatten())
         };
         let mut report = match field {
             None => CounterReport::of(&state, now.wall_ms),

@@ -117,6 +117,13 @@ impl ScopeStates<'_, '_> {
         })
     }
 
+    /// Whether a key has changes that no drain has taken yet.
+    pub fn is_dirty(self, key: KeyRef<'_>) -> bool {
+        self.keys.with_shard(self.keys.keyspace.lock_of(key), |shard| {
+            shard.find(key.hash, key.name).is_some_and(|entry| entry.flags.has(DIRTY))
+        })
+    }
+
     /// The whole state of a key, including causally stable generations, for COUNTER.INFO; `None`
     /// if the key has no state.
     pub fn whole(self, key: KeyRef<'_>) -> Option<Key> {

@@ -85,6 +85,43 @@ fn a_field_tells_what_has_not_been_confirmed() {
     assert_eq!(part(&mut cluster.connect(2), "h views", "contributions"), contributions);
 }
 
+#[test]
+fn the_latest_increment_is_unconfirmed_before_it_is_in_a_batch() {
+    for log in ["no", "yes"] {
+        let cluster = Cluster::with(2, &["--appendonly", log]);
+        let mut client = cluster.connect(0);
+        tell(&mut client, &["INCRBY views 100"]);
+        assert_eq!(ask::<i64>(&mut client, "WAIT 1 0"), 1);
+        cluster.between(&[1], &[0], Way::Silent);
+        let mut both = redis::pipe();
+        both.incr("views", 7).ignore().cmd("COUNTER.INFO").arg("views");
+        let (mut report,): (HashMap<String, Value>,) = both.query(&mut client).expect("a report");
+        let unconfirmed = report.remove("unconfirmed").expect("the field");
+        assert_eq!(redis::from_redis_value(unconfirmed).ok(), Some(by_node([(IDS[1], 7)])));
+    }
+}
+
+#[test]
+fn counts_from_before_a_restart_are_not_called_confirmed() {
+    let mut cluster = Cluster::with(3, &["--appendonly", "yes"]);
+    cluster.between(&[2], &[0, 1], Way::Reset);
+    tell(&mut cluster.connect(0), &["INCRBY views 20"]);
+    cluster.restart_unconnected(0);
+    let mut client = cluster.connect(0);
+    tell(&mut client, &["INCRBY views 3"]);
+    let mut lacks = |peer: usize| {
+        let mut report: HashMap<String, Value> = ask(&mut client, "COUNTER.INFO views");
+        let parts = report.remove("unconfirmed").expect("the field");
+        let parts: HashMap<String, Option<i64>> = redis::from_redis_value(parts).expect("numbers");
+        parts[IDS[peer]]
+    };
+    eventually("the second node has everything", || lacks(1) == Some(0));
+    let of_third = lacks(2);
+    assert!(matches!(of_third, None | Some(23)), "{of_third:?}");
+    cluster.heal();
+    eventually("the third node has everything", || lacks(2) == Some(0));
+}
+
 /// Returns a number from a peer's line in INFO.
 fn number(peer: &str, field: &str) -> u64 {
     let value = peer.split(',').find_map(|part| part.strip_prefix(field)?.strip_prefix('='));
